@@ -8,6 +8,7 @@ import argparse
 import os
 import socket
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -27,11 +28,8 @@ class WrongUsage(Exception):
     """Raised for options that contradict each other. The message is one sentence."""
 
 
-class _Formatter(argparse.RawDescriptionHelpFormatter):
-    """Keeps the lines of examples, and prints the help of an option beside it."""
-
-    def __init__(self, prog: str) -> None:
-        super().__init__(prog, max_help_position=28)
+# Keeps the lines of examples, and prints the help of an option beside it.
+_FORMATTER = partial(argparse.RawDescriptionHelpFormatter, max_help_position=28)
 
 
 class Parser(argparse.ArgumentParser):
@@ -42,11 +40,16 @@ class Parser(argparse.ArgumentParser):
         paragraphs = ["examples:\n" + "\n".join(f"  {line.strip()}" for line in self.examples)] if examples else []
         super().__init__(
             epilog="\n\n".join([*paragraphs, notes]) if examples or notes else None,
-            formatter_class=_Formatter,
+            formatter_class=partial(_FORMATTER, width=80),
             allow_abbrev=False,
             **options,
         )
         self.register("action", "parsers", Commands)
+
+    def format_help(self) -> str:
+        """Only the help needs the terminal's width. argparse would ask for it at each option, with slow imports."""
+        self.formatter_class = _FORMATTER
+        return super().format_help()
 
     def error(self, message: str) -> NoReturn:
         text = message[:1].lower() + message[1:]
@@ -176,7 +179,7 @@ def data_of(arguments: argparse.Namespace) -> Path:
 
 def running(arguments: argparse.Namespace) -> "FormattedCluster":
     """Return the cluster that runs from the data directory. Raises ClusterRefused if none runs."""
-    from ..cluster.supervisor import find
+    from ..cluster.discovery import find
 
     return find(data_of(arguments))
 

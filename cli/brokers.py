@@ -155,11 +155,11 @@ def _kept(picture: "Described", broker: int) -> list[tuple[str, int]]:
 def run_add(arguments: argparse.Namespace) -> int:
     from ..client import Admin
     from ..cluster.config import load
+    from ..cluster.discovery import find
     from ..cluster.fork_server import ForkServer
     from ..cluster.node_process import run_forked
     from ..cluster.scaling import added, another, newcomers
     from ..cluster.startup import await_process
-    from ..cluster.supervisor import find
 
     before = find(data_of(arguments))
     if arguments.config is not None:

@@ -262,7 +262,8 @@ def _to_log(formatted: "FormattedCluster", ready: int, code: int) -> Callable[[s
 
 
 def run_down(arguments: argparse.Namespace) -> int:
-    from ..cluster.supervisor import find, stop
+    from ..cluster.discovery import find
+    from ..cluster.supervisor import stop
 
     formatted = find(data_of(arguments))
     ended, stubborn = stop(formatted.directory)
@@ -273,8 +274,8 @@ def run_down(arguments: argparse.Namespace) -> int:
 
 
 def run_ps(arguments: argparse.Namespace) -> int:
+    from ..cluster.discovery import existing
     from ..cluster.process_registry import failure_of, living
-    from ..cluster.supervisor import existing
     from ..cluster.workloads.status import read_statuses
     from .output import as_json, table
 

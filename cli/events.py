@@ -40,8 +40,9 @@ def register(commands: Commands) -> None:
 
 
 def run_events(arguments: argparse.Namespace) -> int:
+    from ..cluster.discovery import existing
     from ..cluster.event_file import Tails
-    from ..cluster.supervisor import existing, known_node
+    from ..cluster.supervisor import known_node
 
     formatted = existing(data_of(arguments))
     config = formatted.config

@@ -113,8 +113,8 @@ class _Files:
     """Reads the event files of nodes on this machine."""
 
     def __init__(self, arguments: argparse.Namespace) -> None:
+        from ..cluster.discovery import existing
         from ..cluster.event_file import Tails
-        from ..cluster.supervisor import existing
 
         config = existing(data_of(arguments)).config
         self._tails = Tails({node.id: config.data_of(node) for node in config.nodes})

@@ -139,7 +139,7 @@ def restart_command(directory: Path, node: int) -> list[str]:
 
 def run_node(arguments: argparse.Namespace) -> int:
     from ..cluster.config import load
-    from ..cluster.data_directories import new_id
+    from ..cluster.formatting import new_id
     from ..cluster.standalone_node import format_node, formatted_node
 
     if arguments.format != (arguments.cluster_id is not None):
@@ -196,8 +196,9 @@ class _Foreground:
 
 def _one(arguments: argparse.Namespace) -> "tuple[FormattedCluster, NodeConfig, NodeProcess | None]":
     """Return the node with this id, and its process if it runs."""
+    from ..cluster.discovery import existing
     from ..cluster.process_registry import living
-    from ..cluster.supervisor import existing, known_node
+    from ..cluster.supervisor import known_node
 
     formatted = existing(data_of(arguments))
     node = known_node(formatted, arguments.node)

@@ -15,7 +15,7 @@ import reprlib
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial, wraps
+from functools import cache, partial, wraps
 from os import PathLike, fsdecode, fsencode
 from types import NoneType, SimpleNamespace, UnionType
 from typing import Any, Literal, NamedTuple, TypeVar, Union, get_args, get_origin, get_type_hints
@@ -208,13 +208,13 @@ class _Parameters:
 
 
 def _checking(method: Callable[..., Any]) -> Callable[..., object]:
-    parameters = _Parameters(method)
+    parameters = cache(partial(_Parameters, method))  # most programs call only a few methods
 
     def call(self: object, /, *placed: object, **named: object) -> object:
-        return method(self, *parameters.placed(placed), **parameters.named(named))
+        return method(self, *parameters().placed(placed), **parameters().named(named))
 
     async def call_and_await(self: object, /, *placed: object, **named: object) -> object:
-        return await method(self, *parameters.placed(placed), **parameters.named(named))
+        return await method(self, *parameters().placed(placed), **parameters().named(named))
 
     return wraps(method)(call_and_await if inspect.iscoroutinefunction(method) else call)
 

@@ -30,8 +30,9 @@ from ..storage.real_disk import RealDisk
 from ..transport.errors import PortTaken, TransportError
 from ..transport.node_loop import Ending, NodeLoop
 from .assembly import assemble
-from .data_directories import LOG_FILE, ClusterRefused, FormattedCluster, claim_directory
+from .data_directories import LOG_FILE, ClusterRefused, FormattedCluster
 from .event_file import EventFile
+from .formatting import claim_directory
 from .links.cuts import CutNode, Cuts
 from .links.process import LinkThread
 from .node_process import RESERVE, finish, node_shell, stamped

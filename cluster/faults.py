@@ -37,10 +37,11 @@ from typing import Literal, get_args
 import msgspec
 from msgspec.structs import replace
 
-from .data_directories import EVENTS_FILE, LOG_FILE, OLD_EVENTS_FILE, OLD_LOG_FILES, ClusterRefused, FormattedCluster
+from .data_directories import EVENTS_FILE, LOG_FILE, OLD_EVENTS_FILE, ClusterRefused, FormattedCluster
 from .fault_injection import NOTHING, Injection, allowed, control_directory, inject, injected
 from .links.control import LinkControl
 from .process_registry import NodeProcess, kill, living, running_nodes, terminate
+from .rotating_log import OLD_LOG_FILES
 from .supervisor import STOP_PATIENCE, known_node
 
 Verb = Literal[

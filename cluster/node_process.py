@@ -28,9 +28,10 @@ from ..storage.real_disk import RealDisk
 from ..transport.errors import PortTaken, TransportError
 from ..transport.node_loop import GRACEFUL, Ended, Ending, NodeLoop
 from .assembly import BROKER, EVENTS, assemble, kafka_listener, node_endpoints
-from .data_directories import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster, claim_directory
+from .data_directories import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
 from .event_file import EventFile
 from .fault_injection import FAULTS_FILE, InjectionWatcher, allowed
+from .formatting import claim_directory
 from .links import LINKS, dialled
 from .moved_addresses import moved_addresses
 from .node_reports import NodeReport, ReportChannel

@@ -11,7 +11,6 @@ some containers zombies stay for ever. A node that ends because of a failure lea
 
 import os
 import select
-import shutil
 import signal
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -19,9 +18,9 @@ from contextlib import suppress
 from pathlib import Path
 
 import msgspec
-import psutil  # type: ignore[import-untyped]
 
 from .links import LINKS
+from .process_status import status_of
 
 RUN = "run"
 CONTROL = f"{RUN}/control"  # what tests share with the nodes; each start of the whole cluster empties it
@@ -37,28 +36,16 @@ class NodeProcess(msgspec.Struct, frozen=True):
 
     node: int
     pid: int
-    created: float  # the start time that psutil reports
+    created: float  # the start time, in seconds since 1970
     place: str = ""  # the directory of this record, from `_place`; empty: an earlier version wrote it
 
     def alive(self) -> bool:
-        try:
-            process = psutil.Process(self.pid)
-            if abs(process.create_time() - self.created) >= 1.0:
-                return False
-            # While the kernel still executes a thread, for example in a flush, the process keeps the lock of the data
-            # directory.
-            return bool(process.status() != psutil.STATUS_ZOMBIE or process.num_threads() > 1)
-        except psutil.NoSuchProcess:
-            return False
+        return self.state() != "dead"
 
     def state(self) -> str:
         """Return "running", "paused" or "dead"."""
-        if not self.alive():
-            return "dead"
-        try:
-            return "paused" if psutil.Process(self.pid).status() == psutil.STATUS_STOPPED else "running"
-        except psutil.NoSuchProcess:
-            return "dead"
+        status = status_of(self.pid)
+        return "dead" if status is None or abs(status.created - self.created) >= 1.0 else status.state
 
     def signal(self, number: signal.Signals) -> bool:
         """Send a signal. Returns False if the process is not alive."""
@@ -75,7 +62,8 @@ def record(directory: Path, node: int, pid: int) -> NodeProcess:
     """Write the record of a process that has just started. The file is replaced atomically."""
     path = _path(directory, node)
     path.parent.mkdir(exist_ok=True)
-    found = NodeProcess(node, pid, float(psutil.Process(pid).create_time()), _place(path.parent))
+    status = status_of(pid)  # None: the process has ended already
+    found = NodeProcess(node, pid, 0.0 if status is None else status.created, _place(path.parent))
     temporary = path.with_suffix(".new")
     temporary.write_bytes(msgspec.json.encode(found))
     temporary.replace(path)
@@ -149,6 +137,8 @@ def forget(directory: Path) -> None:
 
 def forget_control(directory: Path) -> None:
     """Remove protocol faults, logged requests and changes of time. No node may be running."""
+    import shutil  # commands that only look for a cluster do not need its compression libraries
+
     shutil.rmtree(directory / CONTROL, ignore_errors=True)
 
 

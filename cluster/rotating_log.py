@@ -14,8 +14,11 @@ from logging import LogRecord, makeLogRecord
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
 
+from .data_directories import LOG_FILE
+
 LIMIT_BYTES = 8 << 20  # per file, so that logs do not fill a small disk
 OLD_FILES = 3
+OLD_LOG_FILES = [f"{LOG_FILE}.{number}" for number in range(OLD_FILES, 0, -1)]  # of a node, the oldest first
 
 
 class RotatingLog:
@@ -56,8 +59,3 @@ class _Handler(RotatingFileHandler):
         assert self.stream is not None, "it has just been opened"
         for descriptor in self._descriptors:
             os.dup2(self.stream.fileno(), descriptor)
-
-
-def old_names(name: str) -> list[str]:
-    """What the predecessors of a log file are called, the oldest first."""
-    return [f"{name}.{number}" for number in range(OLD_FILES, 0, -1)]

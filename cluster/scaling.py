@@ -14,16 +14,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ..storage.checkpoint import DirectoryIdentity
-from .data_directories import (
-    ClusterRefused,
-    FormattedCluster,
-    check_directory,
-    identity_in,
-    make_identity,
-    new_id,
-    read_formatted,
-    write_formatted,
-)
+from .data_directories import ClusterRefused, FormattedCluster, read_formatted, write_formatted
+from .formatting import check_directory, identity_in, make_identity, new_id
 from .ports import free_addresses
 from .process_registry import living, terminate
 from .settings import ClusterConfig, NodeConfig

@@ -22,7 +22,8 @@ from ..storage.segment import SEGMENT_NAME
 from ..storage.settings import LogSettings
 from ..storage.uuids import parse_uuid
 from .config_overrides import in_one_directory
-from .data_directories import ClusterRefused, FormattedCluster, data_names
+from .data_directories import ClusterRefused, FormattedCluster
+from .formatting import data_names
 from .moved_addresses import record_move
 from .node_backends import Isolation
 from .settings import FREE_KAFKA_PORT, FREE_PORT, ClusterConfig

@@ -22,16 +22,8 @@ from msgspec.structs import replace
 from ..storage.checkpoint import DirectoryIdentity
 from ..storage.uuids import format_uuid
 from .addresses import free_ports
-from .data_directories import (
-    ClusterRefused,
-    FormattedCluster,
-    check_directory,
-    identity_in,
-    make_identity,
-    new_id,
-    read_formatted,
-    write_formatted,
-)
+from .data_directories import ClusterRefused, FormattedCluster, read_formatted, write_formatted
+from .formatting import check_directory, identity_in, make_identity, new_id
 from .ports import kept_ports
 from .process_registry import links_of, living, supervisor_of
 from .settings import ClusterConfig, NodeConfig

@@ -19,7 +19,8 @@ from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from .data_directories import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken, never_used
+from .data_directories import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken
+from .formatting import never_used
 from .node_reports import NodeReport
 
 PATIENCE = 30.0  # seconds without progress

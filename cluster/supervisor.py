@@ -21,14 +21,8 @@ from weakref import WeakSet
 
 import msgspec
 
-from .data_directories import (
-    LINKS_LOG,
-    ClusterRefused,
-    FormattedCluster,
-    PortsTaken,
-    format_cluster,
-    read_formatted,
-)
+from .data_directories import LINKS_LOG, ClusterRefused, FormattedCluster, PortsTaken, read_formatted
+from .formatting import format_cluster
 from .links import LINKS
 from .node_reports import NodeReport
 from .process_registry import (
@@ -239,27 +233,6 @@ def can_elect(formatted: FormattedCluster | None) -> Callable[[Sequence[NodeProc
 def enough(left: Collection[int], voters: Collection[int]) -> bool:
     """Whether the nodes in `left` include a majority of the voters."""
     return len(set(voters) & set(left)) * 2 > len(voters)
-
-
-def existing(directory: Path) -> FormattedCluster:
-    """Return the cluster in this data directory, running or not. Raises ClusterRefused if there is none."""
-    formatted = read_formatted(directory)
-    if formatted is None:
-        raise ClusterRefused(
-            f"there is no cluster in {directory.absolute()}: start one with `barnabas up`, or say where it is with "
-            "--data or --bootstrap."
-        )
-    return formatted
-
-
-def find(directory: Path) -> FormattedCluster:
-    """Return the cluster that runs from this data directory. Raises ClusterRefused if none is running."""
-    formatted = existing(directory)
-    if not living(directory.absolute()) and supervisor_of(directory.absolute()) is None:
-        raise ClusterRefused(
-            f"the cluster in {directory.absolute()} is not running: start it with `barnabas up --data {directory}`."
-        )
-    return formatted
 
 
 def pids(processes: Collection[NodeProcess]) -> str:

@@ -30,7 +30,8 @@ def _zigzag(value: int) -> bytes:
     return bytes(out)
 
 
-_VARINTS = [bytes((2 * i,)) for i in range(64)] + [bytes((i << 1 & 127 | 128, i >> 6)) for i in range(64, MOST)]
+_BYTES = [bytes((i,)) for i in range(256)]
+_VARINTS = _BYTES[:128:2] + [low + high for high in _BYTES[1 : MOST >> 6] for low in _BYTES[128::2]]
 
 
 def varint(value: int) -> bytes:

@@ -19,9 +19,9 @@ from ..cluster.cluster import Cluster
 from ..cluster.config import MAX_BROKERS, local
 from ..cluster.config_overrides import for_chaos
 from ..cluster.data_directories import FormattedCluster
+from ..cluster.discovery import existing
 from ..cluster.event_file import Tails
 from ..cluster.event_summary import summarize
-from ..cluster.supervisor import existing
 from .topics import create_on_all_replicas, unique_name
 
 SHARED_DIRECTORY = "barnabas_directory"  # a key of `workerinput`

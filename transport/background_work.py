@@ -13,7 +13,6 @@ from functools import partial
 
 from ..storage.disk import DiskReader, Flushable, FlushTask, Generation, JobId, StorageError
 from ..storage.jobs import Job
-from ..storage.real_disk import RealDisk
 
 JOB_THREADS = 2
 
@@ -46,6 +45,8 @@ class BackgroundWork:
 
     def submit(self, job_id: JobId, job: Job) -> None:
         """Run a job in a thread. `job_done` is called at its end."""
+        from ..storage.real_disk import RealDisk  # clients have no jobs and no files, and start sooner without it
+
         if isinstance(self._disk, RealDisk):
             ran = self._workers.submit(job.run, self._disk.reader())
         else:  # other threads must not read a disk in memory

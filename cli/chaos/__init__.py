@@ -141,7 +141,7 @@ def run_blow(arguments: argparse.Namespace) -> int:
     from random import Random
 
     from ...client import Admin
-    from ...cluster.supervisor import find
+    from ...cluster.discovery import find
     from .targets import FaultTarget, parse, resolve
 
     formatted = find(data_of(arguments))
@@ -194,8 +194,8 @@ def _injector(arguments: argparse.Namespace) -> "FaultInjector":
     import subprocess
 
     from ...cluster.data_directories import ClusterRefused
+    from ...cluster.discovery import existing
     from ...cluster.faults import FaultInjector
-    from ...cluster.supervisor import existing
     from ..nodes import restart_command
 
     formatted = existing(data_of(arguments))

@@ -77,8 +77,8 @@ def _filters(arguments: argparse.Namespace) -> "Filters":
 
 
 def run_fault(arguments: argparse.Namespace) -> int:
+    from ...cluster.discovery import find
     from ...cluster.protocol_faults import ProtocolFaults
-    from ...cluster.supervisor import find
 
     faults = ProtocolFaults(find(data_of(arguments)))
     api, when, filters = arguments.api, arguments.when, _filters(arguments)
@@ -97,8 +97,8 @@ def run_fault(arguments: argparse.Namespace) -> int:
 
 
 def run_requests(arguments: argparse.Namespace) -> int:
+    from ...cluster.discovery import existing
     from ...cluster.protocol_faults import Requests
-    from ...cluster.supervisor import existing
     from ..output import as_json, table
 
     try:

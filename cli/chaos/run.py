@@ -19,10 +19,11 @@ import msgspec
 from ...client import Admin
 from ...client.errors import BarnabasError
 from ...cluster import Cluster
-from ...cluster.data_directories import LOG_FILE, OLD_LOG_FILES, ClusterRefused
+from ...cluster.data_directories import LOG_FILE, ClusterRefused
 from ...cluster.event_file import RecordedEvent, Tails
 from ...cluster.faults import FaultInjector
 from ...cluster.process_usage import ProcessUsages
+from ...cluster.rotating_log import OLD_LOG_FILES
 from ..verify import examine
 from .fault_runner import FaultRunner
 from .members import Members

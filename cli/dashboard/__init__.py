@@ -74,7 +74,7 @@ def _where(arguments: argparse.Namespace) -> "tuple[str, FormattedCluster | None
     """Return the bootstrap address, and the cluster if it is on this machine. A local cluster need not run: the user
     can start it from the dashboard.
     """
-    from ...cluster.supervisor import existing
+    from ...cluster.discovery import existing
 
     if elsewhere(arguments):
         return bootstrap_of(arguments), None

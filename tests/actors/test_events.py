@@ -18,8 +18,8 @@ from barnabas.cli.main import main
 from barnabas.cli.time_arguments import moment
 from barnabas.cluster import catalogue
 from barnabas.cluster.config import local
-from barnabas.cluster.data_directories import format_cluster
 from barnabas.cluster.event_file import EventFile, RecordedEvent, Tails, iso
+from barnabas.cluster.formatting import format_cluster
 from support.real_clusters import Home, home
 
 CONTROLLER = address("tcp://127.0.0.1:9092", "controller")

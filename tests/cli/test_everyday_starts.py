@@ -8,7 +8,8 @@ from barnabas.cli import main
 from barnabas.cli.cluster_options import named_config
 from barnabas.cluster.addresses import Endpoint, free_ports, is_taken
 from barnabas.cluster.config import local, parse
-from barnabas.cluster.data_directories import format_cluster, read_formatted
+from barnabas.cluster.data_directories import read_formatted
+from barnabas.cluster.formatting import format_cluster
 from support.real_clusters import home
 
 

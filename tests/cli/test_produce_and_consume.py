@@ -334,19 +334,3 @@ def on_terminal(line: str) -> str:
     os.close(terminal)
     os.waitpid(pid, 0)
     return seen.decode(errors="replace")
-
-
-@pytest.mark.parametrize(
-    ("words", "needless"),
-    [
-        ("topic list", {"barnabas.client.consumer_core", "barnabas.storage.records", "crc32c"}),
-        ("consume {} --to-end", {"barnabas.actors.clients.group_member", "barnabas.client.producer_core"}),
-    ],
-)
-def test_commands_for_scripts_import_only_what_they_need(cluster: Cluster, topic: str, words, needless) -> None:
-    """Imports take most of the time to the first output. The module `supervisor` finds a cluster by --data."""
-    code = "import sys, barnabas.cluster.supervisor, barnabas.cli.main as m; assert m.main() == 0; print(*sys.modules)"
-    command = [sys.executable, "-c", code, *words.format(topic).split(), "--bootstrap", cluster.bootstrap]
-    loaded = set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.split())
-    assert "zmq" in loaded
-    assert loaded & {*needless, "barnabas.cli.chaos", "rich", "tomllib"} == set()

@@ -19,8 +19,9 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.cluster.config import ConfigError, parse
-from barnabas.cluster.data_directories import ClusterRefused, format_cluster
+from barnabas.cluster.data_directories import ClusterRefused
 from barnabas.cluster.event_file import Tails
+from barnabas.cluster.formatting import format_cluster
 from barnabas.cluster.links import dialled, link_ports
 from barnabas.cluster.links.commands import ChangeLink, Heal, ResetConnections, Show
 from barnabas.cluster.links.control import LinkControl

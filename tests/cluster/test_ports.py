@@ -14,8 +14,9 @@ import pytest
 
 from barnabas.cluster.addresses import PORTS, Endpoint, free_ports, is_taken
 from barnabas.cluster.config import ClusterConfig, local, parse
-from barnabas.cluster.data_directories import PortsTaken, format_cluster
+from barnabas.cluster.data_directories import PortsTaken
 from barnabas.cluster.embedded import EmbeddedCluster
+from barnabas.cluster.formatting import format_cluster
 from barnabas.cluster.process_registry import living
 from barnabas.cluster.startup import start
 from barnabas.cluster.supervisor import choosing_ports

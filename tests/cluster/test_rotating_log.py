@@ -4,8 +4,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from barnabas.cluster.data_directories import LOG_FILE, OLD_LOG_FILES, never_used
-from barnabas.cluster.rotating_log import OLD_FILES, RotatingLog
+from barnabas.cluster.data_directories import LOG_FILE
+from barnabas.cluster.formatting import never_used
+from barnabas.cluster.rotating_log import OLD_FILES, OLD_LOG_FILES, RotatingLog
 
 
 def test_a_log_file_keeps_its_newest_lines_and_a_few_old_files(tmp_path: Path) -> None:

@@ -13,7 +13,8 @@ import pytest
 from barnabas import Admin, Producer
 from barnabas.cluster.addresses import Endpoint, free_ports
 from barnabas.cluster.config import ClusterConfig, parse
-from barnabas.cluster.data_directories import ClusterRefused, format_cluster
+from barnabas.cluster.data_directories import ClusterRefused
+from barnabas.cluster.formatting import format_cluster
 from barnabas.cluster.process_registry import living
 from barnabas.cluster.standalone_node import format_node, formatted_node, voter_directory_id
 from support.real_clusters import Home, eventually, home

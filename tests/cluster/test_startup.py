@@ -13,7 +13,8 @@ import msgspec
 import pytest
 
 from barnabas.cluster.config import local
-from barnabas.cluster.data_directories import ClusterRefused, FormattedCluster, format_cluster
+from barnabas.cluster.data_directories import ClusterRefused, FormattedCluster
+from barnabas.cluster.formatting import format_cluster
 from barnabas.cluster.node_reports import NodeReport
 from barnabas.cluster.process_registry import living
 from barnabas.cluster.startup import PATIENCE, start

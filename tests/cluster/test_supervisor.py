@@ -19,11 +19,13 @@ import pytest
 
 from barnabas.cluster import supervisor
 from barnabas.cluster.config import ClusterConfig, local, parse
-from barnabas.cluster.data_directories import ClusterRefused, claim_directory, format_cluster, read_formatted
+from barnabas.cluster.data_directories import ClusterRefused, read_formatted
+from barnabas.cluster.discovery import find
 from barnabas.cluster.fork_server import delete
+from barnabas.cluster.formatting import claim_directory, format_cluster
 from barnabas.cluster.node_reports import NodeReport
 from barnabas.cluster.process_registry import NodeProcess, kill, living, record, recorded, terminate
-from barnabas.cluster.supervisor import RemoteLauncher, find, prepare
+from barnabas.cluster.supervisor import RemoteLauncher, prepare
 from barnabas.storage.checkpoint import read_identity
 from barnabas.storage.files import FileReader
 from support.real_clusters import Home, eventually, home

@@ -46,7 +46,7 @@ OWN_FILES = (
     *("cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
     *("cluster/assembly", "cluster/data_directories", "cluster/event_file", "cluster/fault_injection"),
     *("cluster/faults", "cluster/moved_addresses", "cluster/process_registry", "transport/kafka/faults/"),
-    *("cluster/time_control", "cluster/workloads/status"),
+    *("cluster/process_status", "cluster/time_control", "cluster/workloads/status"),
     *("simulation/group_scenarios", "simulation/retention_scenarios", "simulation/scenarios"),
 )
 
