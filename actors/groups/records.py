@@ -5,7 +5,7 @@ record of a key counts, so the topic may be compacted. All records of a decision
 all of them or none. In memory (`Entry`) partitions are sets; on disk they are sorted lists per topic.
 
 New fields must be added last, with defaults. A key or value that cannot be decoded was written by a newer release; this
-raises `UnreadableGroupRecord`.
+raises `UnreadableGroupRecord`. Kafka clients get the records in Kafka's encoding (`transport.kafka.offsets_topic`).
 """
 
 from __future__ import annotations
@@ -212,18 +212,20 @@ def decode_entries(data: bytes | memoryview) -> list[Entry]:
     damaged.
     """
     view = memoryview(data)
-    entries = []
+    entries: list[Entry] = []
     for position, header in iter_headers(view):
         if header.is_control:
             continue
-        for record in decode_batch(view[position : position + header.size]):
-            try:
-                entries.append(_decode(record))
-            except msgspec.DecodeError as error:
-                raise UnreadableGroupRecord(
-                    f"the record at offset {record.offset} is of another kind: {error}"
-                ) from None
+        entries += map(decode_entry, decode_batch(view[position : position + header.size]))
     return entries
+
+
+def decode_entry(record: Record) -> Entry:
+    """Return the entry of one record. Raises `UnreadableGroupRecord`."""
+    try:
+        return _decode(record)
+    except msgspec.DecodeError as error:
+        raise UnreadableGroupRecord(f"the record at offset {record.offset} is of another kind: {error}") from None
 
 
 def partitions_of(grouped: Iterable[TopicPartitions]) -> frozenset[Partition]:

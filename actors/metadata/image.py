@@ -50,6 +50,7 @@ from .topic_configs import TopicConfigs
 
 REMEMBERED_MS = 600_000  # answers to admin requests are kept for ten minutes, by the controllers' wall clocks
 RETIRED = 8  # how many earlier incarnations of a broker are remembered
+DELETED_NAMES = 10_000  # how many names of deleted topics are remembered
 
 __all__ = ["BrokerState", "ImpossibleRecord", "MetadataImage", "PartitionState", "TopicState", "load_latest", "shape"]
 
@@ -75,6 +76,7 @@ class MetadataImage:
         self.removed: dict[int, BrokerState] = {}  # removed brokers, with their last state
         self.topics: dict[TopicId, TopicState] = {}
         self.topic_ids: dict[str, TopicId] = {}
+        self._deleted_names: dict[TopicId, str] = {}  # the oldest first; snapshots do not have them
         self.partitions: dict[Partition, PartitionState] = {}
         self.requests: dict[tuple[Incarnation, int], RequestDone] = {}  # the oldest first
         self.broker_configs: dict[int, dict[str, str]] = {}  # by broker; ALL_BROKERS for all
@@ -87,6 +89,13 @@ class MetadataImage:
         """Return the topic with this name, or None."""
         topic_id = self.topic_ids.get(name)
         return None if topic_id is None else self.topics[topic_id]
+
+    def last_name(self, topic_id: TopicId) -> str | None:
+        """Return the name of a topic that exists or was deleted recently, or None. Nodes forget deleted topics at
+        different times, so no decision may depend on this.
+        """
+        topic = self.topics.get(topic_id)
+        return self._deleted_names.get(topic_id) if topic is None else topic.name
 
     def partitions_of(self, topic_id: TopicId) -> list[PartitionState]:
         """Return a topic's partitions in order. The topic must exist."""
@@ -174,6 +183,9 @@ class MetadataImage:
                 self._expect(topic_id in self.topics, f"topic {topic_id} does not exist")
                 topic = self.topics.pop(topic_id)
                 del self.topic_ids[topic.name]
+                self._deleted_names[topic_id] = topic.name
+                if len(self._deleted_names) > DELETED_NAMES:
+                    del self._deleted_names[next(iter(self._deleted_names))]
                 for index in range(topic.partitions):
                     del self.partitions[Partition(topic_id, index)]
             case ProducerIdsTaken(next=following):

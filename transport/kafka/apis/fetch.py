@@ -4,15 +4,21 @@ There are no incremental fetch sessions (KIP-227). The response has session id 0
 response contains every requested partition. Requests and responses have topic names up to version 12, and topic ids
 from version 13 on. Records that do not fit into memory at once are read from the log while the client takes the
 response. Without transactions the last stable offset is the high watermark, and there are no aborted transactions.
+
+Only the records of `__consumer_offsets` are changed on their way (`offsets_topic`).
 """
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ....actors.errors import ErrorCode
-from ....actors.messages import Consumed, ConsumedPartition, ConsumePartition, Partition
+from ....actors.kernel import Payload
+from ....actors.messages import Consume, Consumed, ConsumedPartition, ConsumePartition, Partition, TopicId
 from ....actors.messages.partial_reads import ConsumePartly, PartlyConsumed
+from ....actors.metadata.internal_topics import GROUP_OFFSETS
 from ..messages.fetch import (
     FetchableTopicResponse,
     FetchPartition,
@@ -22,6 +28,7 @@ from ..messages.fetch import (
     NodeEndpoint,
     PartitionData,
 )
+from ..offsets_topic import translate_batches
 from ..request_context import BROKER, RequestContext
 from ..wire import Records
 from .partition_errors import partition_error
@@ -36,6 +43,9 @@ READ_COMMITTED = 1
 
 FULL_FETCH_EPOCHS = (0, -1)
 """The session epochs of a request that names all its partitions: it opens a session, or wants none."""
+
+TRANSLATED_AT_ONCE = 64 << 10
+"""The bytes that a request for `__consumer_offsets` reads. The node does nothing else while it translates them."""
 
 _MOVED = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 
@@ -56,9 +66,12 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
     parts: list[ConsumePartition] = []
     wanted: list[list[_Wanted]] = []
     failed = False
+    offsets_topic: TopicId | None = None  # None: the request does not name `__consumer_offsets`
     for topic in request.topics:
         known = view.topic_by_uuid(topic.topic_id) if by_id else view.topic(topic.topic)
         unknown = ErrorCode.UNKNOWN_TOPIC_ID if by_id else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        if known is not None and known.name == GROUP_OFFSETS:
+            offsets_topic = known.id
         places: list[_Wanted] = []
         wanted.append(places)
         for asked in topic.partitions:
@@ -76,8 +89,32 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
         wait = 0 if failed or request.min_bytes <= 0 else max(0, request.max_wait_ms)
         most = max(0, min(request.max_bytes, context.listener.limits.fetch_max_bytes))
         consume = ConsumePartly(context.number, wait, request.min_bytes, most, parts, context.listener.read_at_once)
-        answers = (await context.ask(BROKER, consume, Consumed)).partitions
+        if offsets_topic is None:
+            answers = (await context.ask(BROKER, consume, Consumed)).partitions
+        else:
+            answers = await _read_translated(consume, offsets_topic, context)
     return _response(request, wanted, answers, context)
+
+
+async def _read_translated(asked: Consume, offsets_topic: TopicId, context: RequestContext) -> list[ConsumedPartition]:
+    """Read into memory, and translate the records of `__consumer_offsets`. They may grow, so the client's limits are
+    applied again.
+    """
+    most = min(asked.max_bytes, TRANSLATED_AT_ONCE)
+    consume = Consume(asked.id, asked.max_wait_ms, asked.min_bytes, most, asked.partitions)
+    answers = list((await context.ask(BROKER, consume, Consumed)).partitions)
+    size = 0
+    for number, (part, found) in enumerate(zip(asked.partitions, answers, strict=True)):
+        if found.records is None:
+            continue
+        data, room = found.records.data, min(part.max_bytes, asked.max_bytes - size)
+        if part.partition.topic == offsets_topic:
+            data = translate_batches(data, context.view.image.last_name, room, min_one=size == 0)
+        elif size and len(data) > room:
+            data = b""
+        answers[number] = replace(found, records=Payload(data))
+        size += len(data)
+    return answers
 
 
 def _response(
