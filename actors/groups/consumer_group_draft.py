@@ -39,7 +39,7 @@ from .overlay import Overlay
 from .reconciliation import reconcile
 from .records import Entry, GroupKey, GroupValue, Member, MemberKey, MemberState, grouped, partitions_of
 from .state import ConsumerGroup, Group
-from .topic_patterns import matching, pattern_problem
+from .topic_patterns import pattern_problem
 from .topics import Topics
 
 REBALANCE_MS = 60_000
@@ -249,10 +249,11 @@ class ConsumerGroupDraft:
         if empty:
             state.value = replace(value, assignment_epoch=value.epoch)
         elif value.assignor != AT_LEADER:
-            if assign:
+            if assign and self._matched():
                 self._target(ASSIGNORS[value.assignor](self.applicants()))
         elif not leader:
-            self._target(uniform(self.applicants()))
+            if self._matched():
+                self._target(uniform(self.applicants()))
             state.value = replace(state.value, leader=state.planners()[0])
 
     @property
@@ -265,6 +266,8 @@ class ConsumerGroupDraft:
         """Handle a change of topics. Return True if it concerns the group; its epoch then rises."""
         if self.unassigned:
             return False  # the next assignment will use the newest topics anyway
+        if not self._matched():
+            return False  # the coordinator asks again when the patterns are matched
         wanted = {
             Partition(topic.id, index)
             for applicant in self.applicants()
@@ -275,8 +278,8 @@ class ConsumerGroupDraft:
         value = self.state.value
         if wanted == assigned and value.epoch == value.assignment_epoch:
             return False
-        if not wanted and not assigned:
-            return False
+        if not wanted and not assigned and not self._patterns():
+            return False  # with patterns, the leader may still lack its task, and gets it with a new epoch
         self.causes.append("the topics of the group changed")
         return True
 
@@ -338,8 +341,16 @@ class ConsumerGroupDraft:
 
     # --- Results ---
 
+    def _patterns(self) -> list[str]:
+        return sorted({member.pattern for member in self.state.members.values() if member.pattern})
+
+    def _matched(self) -> bool:
+        """Whether the topics of all patterns are known. Until then, the group keeps its assignment."""
+        known = [self.topics.patterns.search(pattern) for pattern in self._patterns()]
+        return all(known)
+
     def applicants(self) -> list[Applicant]:
-        """Return the members as input for an assignor, the oldest first."""
+        """Return the members as input for an assignor, the oldest first. Their patterns must be matched."""
         matched: dict[str, list[str]] = {}
         found: dict[tuple[tuple[str, ...], str], tuple[TopicName, ...]] = {}
         applicants = []
@@ -350,7 +361,7 @@ class ConsumerGroupDraft:
                 names = dict.fromkeys(member.topics)
                 if member.pattern:
                     if member.pattern not in matched:
-                        matched[member.pattern] = matching(member.pattern, self.topics.by_name)
+                        matched[member.pattern] = self.topics.patterns.matching(member.pattern)
                     names.update(dict.fromkeys(matched[member.pattern]))
                 topics = [self.topics.by_name[each] for each in names if each in self.topics.by_name]
                 found[subscription] = tuple(sorted(topics, key=lambda topic: topic.id))
@@ -360,7 +371,7 @@ class ConsumerGroupDraft:
     def task(self) -> PlanTask | None:
         """Return the task for the leader of the group; None if it has nothing to compute."""
         value = self.state.value
-        if value.assignor != AT_LEADER or value.epoch == value.assignment_epoch:
+        if value.assignor != AT_LEADER or value.epoch == value.assignment_epoch or not self._matched():
             return None
         applicants = self.applicants()
         members = []

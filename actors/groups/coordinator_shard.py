@@ -341,6 +341,16 @@ class GroupCoordinatorShard:
                 found.append(name)
         return found
 
+    def patterns(self) -> list[tuple[str, str]]:
+        """Return the group and the pattern of each member that subscribes by pattern."""
+        return [
+            (name, member.pattern)
+            for name, group in self.groups.items()
+            if group.consumer is not None
+            for member in group.consumer.members.values()
+            if member.pattern
+        ]
+
     def time_changed(self, change: TimeChange, ctx: Context) -> None:
         """A test has skipped time, or has frozen or thawed the timeouts."""
         if ctx.time.frozen or change.kind == "thaw":

@@ -56,6 +56,10 @@ class TopicsTimer(Timer, frozen=True):
     """More groups must be checked after a change of topics."""
 
 
+class PatternsTimer(Timer, frozen=True):
+    """More topic names must be matched with patterns."""
+
+
 class GroupCoordinator(Actor):
     """Coordinates the groups of all `__consumer_offsets` partitions that this broker leads."""
 
@@ -71,6 +75,7 @@ class GroupCoordinator(Actor):
         # The groups to check after a change of topics, as (partition, leader epoch, group).
         self._to_look_at: deque[tuple[Partition, int, str]] = deque()
         self._due: Millis | None = None  # the time for which the deadline timer is set
+        self._matching = False  # the patterns timer is set
 
     def settled(self) -> bool:
         """Whether no answer and no event waits for its commit."""
@@ -120,6 +125,7 @@ class GroupCoordinator(Actor):
             case _:
                 return
         self._set_timer(self.shards.values() if touched is None else touched, ctx)
+        self._match_later(ctx)
 
     def on_timer(self, timer: Timer, ctx: Context) -> None:
         match timer:
@@ -129,11 +135,14 @@ class GroupCoordinator(Actor):
                 shard = self._shard(Partition(*partition), epoch)
                 if shard is not None:
                     shard.log.on_timer(ctx)
+            case PatternsTimer():
+                self._match(ctx)
             case TopicsTimer():
                 self._look_at_topics(ctx)
             case _:
                 return
         self._set_timer(self.shards.values(), ctx)
+        self._match_later(ctx)
 
     # --- Requests ---
 
@@ -295,7 +304,22 @@ class GroupCoordinator(Actor):
             else:
                 self._to_look_at.append((partition, epoch, name))
         if self._to_look_at:
-            ctx.set_timer(TopicsTimer(), 0 if self._has_lease(ctx) else LOOK_MS)
+            ctx.set_timer(TopicsTimer(), 1 if self._has_lease(ctx) else LOOK_MS)
+
+    def _match(self, ctx: Context) -> None:
+        """Continue to match patterns, and check the groups of those that are finished."""
+        self._matching = False
+        finished = self.topics.patterns.resume()
+        for shard in self.shards.values():
+            if finished and shard.log.loaded:
+                names = {name for name, pattern in shard.patterns() if pattern in finished}
+                self._look_later(shard, sorted(names), ctx)
+
+    def _match_later(self, ctx: Context) -> None:
+        self.topics.patterns.end_turn(pattern for shard in self.shards.values() for _, pattern in shard.patterns())
+        if self.topics.patterns.busy and not self._matching:
+            self._matching = True
+            ctx.set_timer(PatternsTimer(), 1)  # without a delay it would fire in this turn
 
     # --- Deadlines ---
 

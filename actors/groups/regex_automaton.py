@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import defaultdict
-from collections.abc import Container, Sequence
+from collections.abc import Container, Generator, Iterable
 
 from .regex_syntax import WORD, Choice, InvalidRegex, Regex, Repeat
 
@@ -25,7 +25,9 @@ class Automaton:
         # By state: the characters that it takes, an assertion, or "" for no condition; and the states that follow.
         self._states: list[tuple[frozenset[str] | str, list[int]]] = [("", [])]
         self._start = self._compile(regex, _MATCH)
-        self._verdicts: dict[str, bool] = {}  # for the names of the last call
+
+    def __len__(self) -> int:
+        return len(self._states)
 
     def _state(self, condition: frozenset[str] | str, *following: int) -> int:
         if len(self._states) >= MAX_STATES:
@@ -60,17 +62,11 @@ class Automaton:
             start = self._compile(regex.inner, start)
         return start
 
-    def select(self, names: Sequence[str]) -> list[str]:
-        """Return the names that match as a whole. Only names that the last call did not have cost time."""
-        known = self._verdicts
-        new = sorted((name for name in names if name not in known), key=len, reverse=True)
-        bits = f"{self._run(new):0{len(new)}b}"
-        known = known | {name: bit == "1" for name, bit in zip(new, reversed(bits), strict=False)}
-        self._verdicts = {name: known[name] for name in names}
-        return [name for name in names if known[name]]
-
-    def _run(self, names: list[str]) -> int:
-        """Return the set of the names that match. The longest names must come first."""
+    def select(self, candidates: Iterable[str]) -> Generator[int, None, list[str]]:
+        """Return the names that match as a whole. After each position in the names, yield how many steps it took, so
+        that the caller can pause. A step is one state, or four characters.
+        """
+        names = sorted(candidates, key=len, reverse=True)
         everyone = (1 << len(names)) - 1
         matched = after_word = 0
         active, unfinished = {self._start: everyone}, len(names)
@@ -85,15 +81,16 @@ class Automaton:
             passing: dict[frozenset[str] | str, int] = {
                 "": everyone, "A": 0 if position else everyone, "z": having[""], "b": boundary, "B": ~boundary,
             }  # fmt: skip
-            active, ended = self._step(active, having, passing)
-            matched |= ended & having[""]
+            active, reached = self._step(active, having, passing)
+            matched |= reached[_MATCH] & having[""]
             after_word, position = word, position + 1
-        return matched
+            yield len(reached) + len(having) + unfinished // 4
+        return [name for name, bit in zip(names, reversed(f"{matched:b}"), strict=False) if bit == "1"]
 
     def _step(
         self, active: dict[int, int], having: dict[str, int], passing: dict[frozenset[str] | str, int]
-    ) -> tuple[dict[int, int], int]:
-        """Take one character. Return the names in each state after it, and those that matched before it.
+    ) -> tuple[dict[int, int], dict[int, int]]:
+        """Take one character. Return the names in each state after it, and before it.
 
         `passing` has the names that meet each condition. Higher states come earlier in the expression and are handled
         first. Only the end of a loop leads to a higher state, which waits for a second pass. Two passes are enough,
@@ -120,7 +117,7 @@ class Automaton:
                     if other not in queued:
                         queued.add(other)
                         insort(todo if other < state else next_pass, other)
-        return after, reached[_MATCH]
+        return after, reached
 
 
 def _places(text: str) -> dict[str, int]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from ..messages.coordinator_logs import TopicsMoved
 from ..messages.envelope import Partition, TopicId, TopicName
+from .topic_patterns import PatternMatcher
 
 
 class Topics:
@@ -15,6 +16,7 @@ class Topics:
         self.whole = False
         self.by_id: dict[TopicId, TopicName] = {}
         self.by_name: dict[str, TopicName] = {}
+        self.patterns = PatternMatcher(self.by_name)
 
     def update(self, news: TopicsMoved) -> set[TopicId]:
         """Apply a report of changes. Return the ids of the deleted topics."""
@@ -29,6 +31,7 @@ class Topics:
         for topic in news.topics:
             self.by_id[topic.id] = topic
             self.by_name[topic.name] = topic
+        self.patterns.names_changed()
         return gone
 
     def has(self, partition: Partition) -> bool:

@@ -10,13 +10,14 @@ import pytest
 
 from barnabas.actors.groups.regex_automaton import Automaton
 from barnabas.actors.groups.regex_syntax import parse_regex
+from barnabas.actors.groups.topic_patterns import PatternMatcher
 from support.processor_time import processor_time
 
 NAMES = ["".join(Random(seed).choices(ascii_lowercase, k=8)) for seed in range(200)]
 
 
 def cost(pattern, names):
-    return processor_time(lambda: partial(Automaton(parse_regex(pattern)).select, names), 3)
+    return processor_time(lambda: partial(sum, Automaton(parse_regex(pattern)).select(names)), 3)
 
 
 @pytest.mark.long
@@ -31,8 +32,16 @@ def test_nested_loops_cost_about_as_much_as_one():
 
 
 def test_known_names_are_not_matched_again():
-    pattern = "(.*){300}a"
-    automaton = Automaton(parse_regex(pattern))
-    for names in (NAMES[:100], NAMES[50:], [], NAMES):
-        assert automaton.select(names) == [name for name in names if name.endswith("a")]
-    assert processor_time(lambda: partial(automaton.select, NAMES), 3) < cost(pattern, NAMES) / 5
+    pattern, names, in_one_turn = "(.*){600}a", [], []
+    matcher = PatternMatcher(names)
+    for current in (NAMES[:100], NAMES[50:], NAMES[60:], [], NAMES):
+        names[:] = current
+        matcher.names_changed()
+        matcher.end_turn([pattern])
+        matcher.search(pattern)
+        in_one_turn.append(not matcher.busy)
+        while matcher.busy:
+            matcher.end_turn([pattern])
+            matcher.resume()
+        assert matcher.matching(pattern) == [name for name in names if name.endswith("a")]
+    assert in_one_turn == [False, False, True, True, False]
