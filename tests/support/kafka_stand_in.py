@@ -24,9 +24,10 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.storage.log import Log, LogSettings
 from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.transport.kafka.limits import Limits
+from barnabas.transport.kafka.limits import MIB, Limits
 from barnabas.transport.kafka.listener import KafkaListener
-from barnabas.transport.kafka.metadata_view import MetadataView
+from barnabas.transport.kafka.messages import fetch
+from barnabas.transport.kafka.metadata_view import MetadataView, uuid_of
 from barnabas.transport.node_loop import Ending
 
 from .kafka_client import KafkaClient, batch
@@ -81,6 +82,11 @@ class StandIn(Mailbox):
                 return Consumed(message.id, parts)
             case _:
                 return None
+
+
+def fetch_request() -> fetch.FetchRequest:
+    partition = fetch.FetchPartition(0, partition_max_bytes=100 * MIB)
+    return fetch.FetchRequest(topics=[fetch.FetchTopic(topic_id=uuid_of(TOPIC), partitions=[partition])])
 
 
 def filled_log(size: int) -> Log:

@@ -8,6 +8,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import psutil
+import pytest
+
+
+def allow_descriptors(count: int) -> None:
+    """Let this process open so many files and sockets, or skip the test."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if 0 <= soft < count:
+        try:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (count, hard))
+        except (ValueError, OSError):
+            pytest.skip(f"the test needs {count} descriptors, this process may have {hard}")
 
 
 @contextmanager

@@ -82,7 +82,7 @@ class Connection(asyncio.BufferedProtocol):
         self.waiting = False  # the listener knows that the next request may begin
         self.active = 0.0  # the last time at which bytes moved, on the loop's clock
         self._listener = listener
-        self._start = b""  # the first bytes of a frame, while its length field is incomplete
+        self._start = b""  # the first bytes of a frame, while it has no buffer
         self._frame: bytearray | None = None  # a large frame of which some bytes are missing
         self._length = 0  # the length of that frame according to its first bytes
         self._filled = 0
@@ -163,6 +163,11 @@ class Connection(asyncio.BufferedProtocol):
                 self._not_a_request(data, length)
                 return
             if end - position - 4 < length:
+                if length > LARGE and self._listener.full:
+                    # No buffer yet: otherwise the waiting frames alone could fill the budget, and wait for ever.
+                    self._pause()
+                    self._listener.starved[self] = None
+                    break
                 self._begin(length, view[position + 4 :])
                 return
             self._whole(view[position + 4 : position + 4 + length])
@@ -185,9 +190,6 @@ class Connection(asyncio.BufferedProtocol):
         self._frame = bytearray(max(min(length, STEP), len(start)))
         self._frame[: len(start)] = start
         self._listener.buffered += len(self._frame)
-        if self._listener.full and length > LARGE:
-            self._pause()
-            self._listener.starved[self] = None
 
     def _fill(self) -> None:
         frame = self._frame
@@ -340,6 +342,8 @@ class Connection(asyncio.BufferedProtocol):
             self._paused = False
             self.active = self._listener.now
             self.transport.resume_reading()
+            if self._start:
+                self._parse(self._start)
 
     def close(self, *, abort: bool = False) -> None:
         """Close the connection after the remaining responses have left, or with `abort` at once."""

@@ -472,9 +472,13 @@ class KafkaListener:
         self.now = self._loop.time()
         self._sweeping = self._loop.call_later(self.limits.sweep_ms / 1000, self._sweep)
         self._lines_left = LINES
+        self.close_overdue(self.now)
+
+    def close_overdue(self, now: float) -> None:
+        """Close the connections that are idle or stuck at this time on the loop's clock."""
         idle, stuck = self.limits.connections_max_idle_ms / 1000, self.limits.stuck_ms / 1000
         for connection in [*self._connections.values()]:
-            quiet = self.now - connection.active
+            quiet = now - connection.active
             if quiet > stuck and connection.amid and not connection.blocked:
                 self._cut(connection, "stuck", f"no progress for {quiet:.0f} s")
             elif quiet > idle and not connection.exchanges:

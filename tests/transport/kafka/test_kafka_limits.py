@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import gc
 import os
-import resource
 import socket
 from contextlib import ExitStack
 
@@ -24,26 +23,19 @@ from barnabas.actors.messages import (
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, write_request
 from barnabas.transport.kafka.limits import READ_AHEAD_BYTES, WRITE_AHEAD, Limits
-from barnabas.transport.kafka.messages import api_versions, fetch
-from barnabas.transport.kafka.metadata_view import uuid_of
+from barnabas.transport.kafka.messages import api_versions
 from barnabas.transport.kafka.wire import MAX_STRING
 from barnabas.transport.node_loop import Ending
 from support.kafka_client import Closed, batch, produce_request
-from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened, soon
-from support.limits import at_limit
+from support.kafka_stand_in import Opened, StandIn, fetch_request, filled_log, opened, soon
+from support.limits import allow_descriptors, at_limit
 
 MIB = 1 << 20
-
-
-def fetch_request() -> fetch.FetchRequest:
-    partition = fetch.FetchPartition(0, partition_max_bytes=100 * MIB)
-    return fetch.FetchRequest(topics=[fetch.FetchTopic(topic_id=uuid_of(TOPIC), partitions=[partition])])
 
 
 # --- Connections
 
 
-@at_limit("BrokerSettings.max_connections")
 def test_connections_beyond_the_limit_are_closed_and_places_that_are_left_are_taken() -> None:
     with opened(max_connections=3) as place, ExitStack() as stack:
         clients = [stack.enter_context(place.client()) for _ in range(3)]
@@ -75,7 +67,6 @@ def _served(place: Opened) -> bool:
         return False
 
 
-@at_limit("BrokerSettings.connections_max_idle_ms")
 def test_a_connection_that_asks_for_nothing_is_closed_after_its_time() -> None:
     with opened(connections_max_idle_ms=200, sweep_ms=20) as place, place.client() as client:
         assert client.ask(api_versions.ApiVersionsRequest()).error_code == 0
@@ -96,7 +87,6 @@ def test_a_request_that_waits_is_not_idle() -> None:
             client.socket.recv(1)
 
 
-@at_limit("Limits.stuck_ms")
 def test_a_frame_that_does_not_go_on_is_given_up() -> None:
     with opened(stuck_ms=200, sweep_ms=20) as place, place.client() as slow, place.client() as client:
         slow.send((1000).to_bytes(4) + bytes(10))
@@ -110,11 +100,7 @@ def test_idle_connections_cost_little_and_disturb_nobody() -> None:
     this process.
     """
     wanted = int(os.environ.get("KAFKA_CONNECTIONS", "1000"))
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft < 2 * wanted + 500:
-        if hard < 2 * wanted + 500:
-            pytest.skip(f"{wanted} connections need {2 * wanted + 500} descriptors, this process may have {hard}")
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    allow_descriptors(2 * wanted + 500)
     with opened() as place, ExitStack() as stack:
         gc.collect()
         before = psutil.Process().memory_info().rss
@@ -150,11 +136,11 @@ def test_a_length_is_believed_only_as_far_as_bytes_have_come() -> None:
         assert soon(lambda: place.listener.buffered == 0)
 
 
-@at_limit("BrokerSettings.queued_max_request_bytes")
 def test_frames_beyond_the_budget_wait_until_there_is_room() -> None:
-    with opened(queued_max_request_bytes=2 * MIB) as place, place.client() as first, place.client() as second:
+    with opened(queued_max_request_bytes=2 * MIB - 1) as place, place.client() as first, place.client() as second:
         for client in (first, second):
             client.send((MIB + 1000).to_bytes(4) + bytes(100))
+        assert soon(lambda: place.listener.full)
         with place.client() as third:
             header = third.tell(produce_request("t", batch(bytes(900_000))))
             assert soon(lambda: len(place.listener.starved) == 1)
@@ -272,7 +258,6 @@ def test_the_longest_string_is_read() -> None:
 
 
 @pytest.mark.parametrize("less", [0, 1])
-@at_limit("BrokerSettings.fetch_max_bytes")
 def test_an_answer_has_the_batches_that_fit_into_fetch_max_bytes(less: int) -> None:
     size = len(batch(bytes(100_000)))
     with opened(StandIn(log=filled_log(MIB)), fetch_max_bytes=3 * size - less) as place, place.client() as client:

@@ -23,7 +23,6 @@ from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import uuid_of
 from support.kafka_client import Closed, KafkaClient, batch
 from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened, soon
-from support.limits import at_limit
 
 MIB = 1 << 20
 ANSWER = 8 * MIB
@@ -75,7 +74,6 @@ def test_an_answer_that_is_not_read_costs_a_piece_of_memory(loop: str) -> None:
         assert place.serves()
 
 
-@at_limit("BrokerSettings.queued_max_response_bytes")
 def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: str) -> None:
     log = filled_log(4 * ANSWER)
     whole = bytes(log.read(0, 1 << 30, limit=log.end))
