@@ -44,6 +44,7 @@ from .connection import Connection
 from .failed_brokers import FailedBrokers
 from .limits import READ_AT_ONCE, SCRATCH, SILENT_S, SPARING, WRITE_AHEAD, Limits, ListenerCounters
 from .metadata_view import MetadataView
+from .refusal_log import RefusalLog
 from .request_context import BROKER, Rejected, RequestContext, Unfinished
 from .supported_apis import handler_of
 from .wire import Malformed
@@ -109,6 +110,7 @@ class KafkaListener:
         self.owed = 0  # bytes of responses in memory that clients do not read
         self.starved: dict[Connection, None] = {}  # connections that wait until fewer bytes are buffered
         self.silent: dict[Connection, None] = {}  # connections that have never sent a request, the oldest first
+        self.refusals = RefusalLog(log)
         self._log = log
         self._ready: Callable[[], None] = lambda: None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -472,6 +474,7 @@ class KafkaListener:
         self.now = self._loop.time()
         self._sweeping = self._loop.call_later(self.limits.sweep_ms / 1000, self._sweep)
         self._lines_left = LINES
+        self.refusals.reset()
         self.close_overdue(self.now)
 
     def close_overdue(self, now: float) -> None:

@@ -6,6 +6,14 @@ from collections.abc import Iterator
 import pytest
 
 from barnabas import Cluster
+from barnabas.actors.errors import ErrorCode
+from barnabas.transport.kafka.api_keys import APIS
+from barnabas.transport.kafka.codec import Header
+from barnabas.transport.kafka.messages.find_coordinator import FindCoordinatorRequest
+from barnabas.transport.kafka.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
+from barnabas.transport.kafka.refusal_log import LINES, RefusalLog
+from support.kafka_client import KafkaClient, batch
+from support.kafka_stand_in import soon
 
 confluent = pytest.importorskip("confluent_kafka")
 admin = pytest.importorskip("confluent_kafka.admin")
@@ -43,6 +51,39 @@ def test_aiokafka_gives_up_a_transactional_id_and_names_it(servers: str) -> None
 
     with pytest.raises(aiokafka.errors.TransactionalIdAuthorizationFailed, match="payments"):
         asyncio.run(start())
+
+
+def test_kafka_python_gives_up_a_transactional_id_and_names_it(servers: str) -> None:
+    kafka = pytest.importorskip("kafka")
+    producer = kafka.KafkaProducer(bootstrap_servers=servers, transactional_id="payments")
+    try:
+        with pytest.raises(kafka.errors.TransactionalIdAuthorizationFailedError):
+            producer.init_transactions()
+    finally:
+        producer.close(timeout=TIMEOUT_S)
+
+
+def test_the_log_of_the_node_has_the_sentences_that_clients_drop() -> None:
+    with Cluster(brokers=1) as cluster, KafkaClient(cluster.kafka) as client:
+        cluster.create_topic("compacted", configs={"cleanup.policy": "compact"})
+        assert soon(lambda: client.produce("compacted", batch(b"x")).error_code == ErrorCode.INVALID_RECORD)
+        client.ask(FindCoordinatorRequest(key="payments", key_type=1), 1)
+        client.ask(FindCoordinatorRequest(key="g"), 1)
+        join = JoinGroupRequest("g", 3_000_000, protocol_type="consumer", protocols=[JoinGroupRequestProtocol("range")])
+        assert soon(lambda: client.ask(join).error_code == ErrorCode.INVALID_SESSION_TIMEOUT, TIMEOUT_S)
+        log = cluster.directory / "node-1" / "node.log"
+        assert soon(lambda: all(words in log.read_text() for words in ("needs keys", "no transactions", "1800000")))
+
+
+def test_clients_can_neither_flood_the_log_nor_add_lines_to_it() -> None:
+    lines: list[str] = []
+    refusals, text = RefusalLog(lines.append), "x\n" * 10_000
+    for _ in range(2):
+        for number in range(100):
+            refusals.note(Header(APIS[0], 9, 1, text), f"{number // 2}{text}", ErrorCode.INVALID_RECORD, text)
+        refusals.reset()
+    assert (len(lines), len(set(lines))) == (2 * LINES, LINES)
+    assert all(line.isprintable() and len(line) < 2_000 for line in lines)
 
 
 def test_librdkafka_gives_up_refused_records(servers: str) -> None:

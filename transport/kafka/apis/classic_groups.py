@@ -58,6 +58,7 @@ async def join_group(request: JoinGroupRequest, context: RequestContext) -> Join
         ),
         GroupJoined,
     )
+    context.listener.refusals.note(context.header, request.group_id, joined.error, joined.reason)
     nothing = None if version >= NULLABLE_FROM else ""
     return JoinGroupResponse(
         error_code=joined.error,
@@ -90,6 +91,7 @@ async def sync_group(request: SyncGroupRequest, context: RequestContext) -> Sync
         ),
         GroupSynced,
     )
+    context.listener.refusals.note(context.header, request.group_id, synced.error, synced.reason)
     return SyncGroupResponse(
         error_code=known_error(synced),
         protocol_type=synced.protocol_type or None,

@@ -22,23 +22,28 @@ async def find_coordinator(request: FindCoordinatorRequest, context: RequestCont
         answer = await context.ask(BROKER, asked, CoordinatorsFound)
         found = [_place(context.view, place) for place in answer.places]
     else:
-        found = [Coordinator(key, -1, "", -1, *_refusal(request.key_type, context.version)) for key in keys]
+        error, reason = _refusal(request.key_type, context)
+        found = [Coordinator(key, -1, "", -1, error, reason) for key in keys]
+        if keys:
+            context.listener.refusals.note(context.header, keys[0], error, reason)
     if context.version >= MANY_FROM:
         return FindCoordinatorResponse(coordinators=found)
     [one] = found
     return FindCoordinatorResponse(0, one.error_code, one.error_message, one.node_id, one.host, one.port)
 
 
-def _refusal(key_type: int, version: int) -> tuple[ErrorCode, str]:
+def _refusal(key_type: int, context: RequestContext) -> tuple[ErrorCode, str]:
     """Return an error after which clients give up, and with which they show the reason if they can.
 
     librdkafka asks again for ever after any error but these two, and shows the message of both. The Java client
-    (version 3 and later) drops the message of TRANSACTIONAL_ID_AUTHORIZATION_FAILED. aiokafka (version 1) drops every
-    message, so the name of its error must point to the transactional id.
+    (version 3 and later) drops the message of TRANSACTIONAL_ID_AUTHORIZATION_FAILED. aiokafka (version 1) and
+    kafka-python (known by its default client id) drop every message, so the name of their error must point to the
+    transactional id.
     """
     if key_type != TRANSACTION:
         return ErrorCode.INVALID_REQUEST, f"Barnabas coordinates only consumer groups, not keys of type {key_type}."
-    error = ErrorCode.CLUSTER_AUTHORIZATION_FAILED if version >= 3 else ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+    shown = context.version >= 3 and not context.client.startswith("kafka-python")
+    error = ErrorCode.CLUSTER_AUTHORIZATION_FAILED if shown else ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
     return error, "Barnabas has no transactions: remove transactional.id from the configuration of the producer."
 
 

@@ -87,6 +87,7 @@ async def offset_commit(request: OffsetCommitRequest, context: RequestContext) -
         )
         answer = await context.ask(GROUPS, commit, OffsetsCommitted)
         error = answer.error
+        context.listener.refusals.note(context.header, request.group_id, answer.error, answer.reason)
         stranger = error in (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION)
         if stranger and await is_missing(request.group_id, context):
             error = ErrorCode.ILLEGAL_GENERATION if commit.classic_only else ErrorCode.GROUP_ID_NOT_FOUND

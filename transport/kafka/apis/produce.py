@@ -132,6 +132,8 @@ def _response(
                 batch.log_start,
                 error_message=batch.reason or None,
             )
+            if batch.reason:
+                context.listener.refusals.note(context.header, topic.name, error, batch.reason)
             if batch.record_errors:
                 response.record_errors = [BatchIndexAndErrorMessage(*each) for each in batch.record_errors]
             if hints and error in _MOVED and batch.leader >= 0:
