@@ -62,6 +62,10 @@ class Cluster(NullObserver):
     def begin(self, configs: dict[str, str] | None = None) -> Self:
         """Start all nodes, and create a topic with one partition on all three. Wait until all replicas are in sync."""
         self.machines.start()
+        return self.create_topic(configs)
+
+    def create_topic(self, configs: dict[str, str] | None = None) -> Self:
+        """The rest of `begin`, for a test that has started the nodes."""
         for name in ("admin", "p"):
             self.world.start(name)
         configs = {"min.insync.replicas": str(self.min_insync), "durability": self.durability} | (configs or {})
