@@ -13,11 +13,15 @@ The client reports a topic as created, or as grown, once the leadership digest h
 So the application can produce to the topic immediately. Each answer names the metadata offset up to which it is true.
 If a broker's metadata is older than what this client has already seen, the client asks again: an application always
 reads its own changes.
+
+Another client may have created a topic a moment ago. So if a broker does not know a topic, the client asks the active
+controller too. If that one is silent, the broker's answer counts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import Protocol
 
 from ..errors import ErrorCode
@@ -67,6 +71,9 @@ from .offset_queries import OffsetQueries
 # How long to wait for an answer before asking again: the controller answers a creation after its commit.
 ANSWER_MS = 2_000
 AGAIN_MS = 100  # between two checks of a topic that has no leaders yet
+CONFIRM_MS = 1_000  # how long to wait for the controller to confirm that a topic does not exist
+
+_Answer = Described | ConfigsDescribed | ReassignmentsListed | LogsDescribed
 
 # Retriable when a broker says so, but the controller knows all topics.
 _NO_SUCH_TOPIC = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID)
@@ -128,7 +135,7 @@ class AdminDue(Timer, frozen=True):
 class _Asked:
     """An admin command that is not complete yet, and the state of its request."""
 
-    __slots__ = ("attempt", "command", "deadline", "done", "made", "out", "sent", "to")
+    __slots__ = ("attempt", "command", "deadline", "done", "made", "out", "sent", "to", "unconfirmed")
 
     def __init__(
         self, command: MakeTopic | DropTopic | AlterCluster | DescribeCluster | QueryBroker, deadline: Millis
@@ -141,6 +148,7 @@ class _Asked:
         self.done: AdminDone | None = None  # the controller's answer, kept until the topic has leaders
         self.out: Address | None = None  # the node that was asked last and has not answered
         self.to: Address | None = None  # the controller to ask next, if an answer named one
+        self.unconfirmed: _Answer | None = None  # a broker's answer that lacks a topic, while the controller is asked
 
 
 class AdminActor(Actor):
@@ -189,7 +197,7 @@ class AdminActor(Actor):
             case AdminDone() | PartitionsDone():
                 self._on_done(sender, message, ctx)
             case Described() | ConfigsDescribed() | ReassignmentsListed() | LogsDescribed():
-                self._on_answer(message, ctx)
+                self._on_answer(sender, message, ctx)
             case Leadership() | LeadershipUpdate():
                 moved = self.leadership.on_message(message, ctx)
                 self._lookup.on_leadership_change(moved)
@@ -235,6 +243,9 @@ class AdminActor(Actor):
 
     def _ask(self, request_id: int, ctx: Context) -> None:
         asked = self._asked[request_id]
+        if asked.unconfirmed is not None:  # the controller is silent or dead
+            self._deliver(asked.unconfirmed, ctx)
+            return
         if ctx.now >= asked.deadline:
             self._fail(request_id, self._too_late(asked), ctx)
             return
@@ -273,12 +284,7 @@ class AdminActor(Actor):
             return
         asked.sent = True
         asked.out = self.leadership.any_broker() if endpoint is None else address(endpoint, "broker")
-        question = (
-            Describe(request_id, command.names)
-            if isinstance(command, DescribeCluster)
-            else command.question(request_id)
-        )
-        ctx.send(asked.out, question)
+        ctx.send(asked.out, _question(command, request_id))
         # Brokers answer these questions at once, so a broker that is silent for this time has probably failed.
         self._again(request_id, backoff_ms(asked.attempt + 3, ctx), ctx)
         asked.attempt += 1
@@ -302,21 +308,34 @@ class AdminActor(Actor):
 
     # --- Answers ---
 
-    def _on_answer(
-        self, answer: Described | ConfigsDescribed | ReassignmentsListed | LogsDescribed, ctx: Context
-    ) -> None:
+    def _on_answer(self, sender: Address, answer: _Answer, ctx: Context) -> None:
         asked = self._asked.get(answer.id)
         if asked is None or not isinstance(asked.command, DescribeCluster | QueryBroker):
             return
-        if not isinstance(answer, LogsDescribed) and answer.offset < max(self.leadership.offset, self._told):
+        if asked.unconfirmed is not None:
+            if sender == asked.out:
+                self._deliver(max(asked.unconfirmed, answer, key=attrgetter("offset")), ctx)
+        elif not isinstance(answer, LogsDescribed) and answer.offset < max(self.leadership.offset, self._told):
             # This broker's metadata is older than what this client has already seen.
             self._again(answer.id, AGAIN_MS, ctx)
-        elif answer.error is ErrorCode.NONE:
-            self._over(answer.id, ctx)
-            if isinstance(answer, Described):
-                self._callbacks.described(asked.command.token, answer)
-            else:
-                self._callbacks.answered(asked.command.token, answer)
+        elif answer.error is not ErrorCode.NONE:
+            return
+        elif not _lacks_topic(asked.command, answer):
+            self._deliver(answer, ctx)
+        elif (controller := self.leadership.any_controller(0)) is not None:
+            asked.unconfirmed, asked.out = answer, controller
+            ctx.send(controller, _question(asked.command, answer.id))
+            self._again(answer.id, CONFIRM_MS, ctx)
+        else:
+            asked.sent = False  # ask again when the first digest has named the controllers
+
+    def _deliver(self, answer: _Answer, ctx: Context) -> None:
+        asked = self._asked[answer.id]
+        self._over(answer.id, ctx)
+        if isinstance(answer, Described):
+            self._callbacks.described(asked.command.token, answer)
+        else:
+            self._callbacks.answered(asked.command.token, answer)
 
     def _on_done(self, sender: Address, message: AdminDone | PartitionsDone, ctx: Context) -> None:
         asked = self._asked.get(message.id)
@@ -407,6 +426,17 @@ class AdminActor(Actor):
             return Failure(Why.TIMED_OUT, sentence)
         sentence = f"no controller answered in time, so {_of(command)} may have changed or not: check it first"
         return Failure(Why.UNKNOWN_OUTCOME, sentence)
+
+
+def _question(command: DescribeCluster | QueryBroker, request_id: int) -> Message:
+    return Describe(request_id, command.names) if isinstance(command, DescribeCluster) else command.question(request_id)
+
+
+def _lacks_topic(command: DescribeCluster | QueryBroker, answer: _Answer) -> bool:
+    """Whether the command names a topic that the sender of the answer does not know."""
+    if isinstance(command, DescribeCluster) and isinstance(answer, Described):
+        return not {topic.name for topic in answer.topics}.issuperset(command.names or ())
+    return isinstance(answer, ConfigsDescribed) and any(found.error in _NO_SUCH_TOPIC for found in answer.resources)
 
 
 def _of(command: MakeTopic | DropTopic | AlterCluster) -> str:
