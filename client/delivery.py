@@ -167,7 +167,7 @@ class DeliveryCallbacks:
         if append_time >= 0:
             for token in cast(Sequence[SendFuture], tokens):
                 token._timestamp = append_time
-        step = base_offset >= 0
+        step = 1 if base_offset >= 0 else 0
         offset = base_offset
         freed = 0
         calls: list[Callable[[], object]] = []

@@ -7,7 +7,7 @@ lock and a future for each record. `send_many` takes the lock only once for up t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import islice
+from itertools import islice, repeat
 from typing import cast
 
 from ..actors.clients.commands import Flush, SendFrom
@@ -177,19 +177,20 @@ class ProducerCore(ClientCore):
     def _record_many(self, pairs: Iterator[object], most: int) -> tuple[RecordColumns, list[SendFuture]]:
         """Take up to `most` records from the iterator, check them, and create their futures."""
         self._guard.check()
-        chunk = list(islice(pairs, most))
-        for pair in chunk:
-            if type(pair) is tuple and len(pair) == 2:
-                key, value = pair
-                if type(value) is bytes and (key is None or type(key) is bytes):
-                    continue
-            chunk = list(map(key_and_value, chunk))
-            break
-        outcomes = self._outcomes
-        raw = cast(list[tuple[bytes | None, bytes | None]], chunk)
-        sizes = [RECORD_OVERHEAD + len(value or b"") + len(key or b"") for key, value in raw]
-        futures = [SendFuture(outcomes, -1, size) for size in sizes]
-        return RecordColumns([key for key, _ in raw], [value for _, value in raw], futures, sizes), futures
+        keys: list[bytes | None] = []
+        values: list[bytes | None] = []
+        sizes: list[int] = []
+        for pair in islice(pairs, most):
+            key, value = pair if type(pair) is tuple and len(pair) == 2 else key_and_value(pair)
+            if key is not None and type(key) is not bytes:
+                key = as_bytes("a key", key)
+            if type(value) is not bytes:
+                value = as_bytes("a value", value)
+            keys.append(key)
+            values.append(value)
+            sizes.append(RECORD_OVERHEAD + len(value or b"") + len(key or b""))
+        futures = list(map(SendFuture, repeat(self._outcomes), repeat(-1), sizes))
+        return RecordColumns(keys, values, futures, sizes), futures
 
     def _next_many(self, sizes: Sequence[int]) -> int:
         """Return how many records `send_many` should take next: if they are as large as the last ones, they fill at

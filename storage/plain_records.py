@@ -9,7 +9,11 @@ it reads the lengths. It leaves all batches that are not plain to `records`, whi
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from functools import reduce
+from itertools import islice
+from operator import iadd
+from typing import cast
 
 RawRecord = tuple[bytes | None, bytes | None, tuple[tuple[str, bytes | None], ...], int, int]
 """A `Record` as a plain tuple. This is better for large numbers of records: Python's garbage collector stops tracking a
@@ -39,9 +43,9 @@ def varint(value: int) -> bytes:
     return _VARINTS[value] if 0 <= value < MOST else _zigzag(value)
 
 
-class _Shapes(dict[tuple[int, int], tuple[bytes, bytes, bytes]]):
-    """The table of fixed bytes, by the lengths of key and value (-1 for None): the bytes before the offset delta,
-    before the key, and before the value.
+class _Shapes(dict[tuple[int, int], tuple[bytes, ...]]):
+    """The table of fixed bytes, by the lengths of key and value (-1 for None). A record has six parts: the offset
+    delta, the key and the value, which are empty here, each with its fixed bytes before it.
 
     The first part begins with the last byte of the record before. `width` is the size of the offset delta in bytes.
     """
@@ -50,12 +54,12 @@ class _Shapes(dict[tuple[int, int], tuple[bytes, bytes, bytes]]):
         super().__init__()
         self._width = width
 
-    def __missing__(self, shape: tuple[int, int]) -> tuple[bytes, bytes, bytes]:
+    def __missing__(self, shape: tuple[int, int]) -> tuple[bytes, ...]:
         if len(self) >= MAX_SHAPES:
             self.clear()
         key, value = map(varint, shape)
         size = 3 + self._width + len(key) + max(0, shape[0]) + len(value) + max(0, shape[1])
-        known = self[shape] = (b"\0" + varint(size) + b"\0\0", key, value)
+        known = self[shape] = (b"\0" + varint(size) + b"\0\0", b"", key, b"", value, b"")
         return known
 
 
@@ -80,17 +84,18 @@ class PlainEncoder:
         total = self._count = count + len(keys)
         if total > MOST:
             return False
-        start = 0
-        for limit, shapes in (_NARROW, _WIDE):
-            stop = min(limit, total) - count
-            if stop <= start:
-                continue
-            offsets = _VARINTS[count + start : count + stop]
-            for key, value, offset in zip(keys[start:stop], values[start:stop], offsets, strict=True):
-                size = -1 if key is None else len(key), -1 if value is None else len(value)
-                before, key_size, value_size = shapes[size]
-                out += (before, offset, key_size, key or b"", value_size, value or b"")
-            start = stop
+        # Python's built-in functions loop over whole columns much faster than a `for` loops over records.
+        key_bytes, key_lengths = _with_lengths(keys)
+        value_bytes, value_lengths = _with_lengths(values)
+        lengths = zip(key_lengths, value_lengths, strict=True)
+        if count < _NARROW[0]:
+            reduce(iadd, map(_NARROW[1].__getitem__, islice(lengths, _NARROW[0] - count)), out)
+        if total > _NARROW[0]:
+            reduce(iadd, map(_WIDE[1].__getitem__, lengths), out)
+        first = 6 * count
+        out[first + 1 :: 6] = _VARINTS[count:total]
+        out[first + 3 :: 6] = key_bytes
+        out[first + 5 :: 6] = value_bytes
         return True
 
     def body(self) -> bytes:
@@ -99,6 +104,16 @@ class PlainEncoder:
         out[0] = out[0][1:]
         out.append(b"\0")
         return b"".join(out)
+
+
+def _with_lengths(column: Sequence[bytes | None]) -> tuple[Sequence[bytes], Iterable[int]]:
+    """Return the bytes and the lengths of keys or values. None has no bytes, and the length -1."""
+    if all(column):
+        present = cast("Sequence[bytes]", column)
+        return present, map(len, present)
+    if column.count(None) == len(column):
+        return [b""] * len(column), [-1] * len(column)
+    return [field or b"" for field in column], [-1 if field is None else len(field) for field in column]
 
 
 def encode_plain(records: Sequence[RawRecord], timestamp: int) -> bytes | None:
@@ -134,7 +149,7 @@ def decode_plain(body: bytes, count: int) -> Columns | None:
                 key, value = _shape_at(body, position)
                 if key < -1 or value < -1 or surprises > 16 + len(keys) // 2:
                     return None  # with lengths that change all the time, the general decoder is faster
-                before, key_size, value_size = shapes[key, value]
+                before, key_size, value_size = shapes[key, value][::2]
                 prefix = before + offset + key_size
                 if not body.startswith(prefix, position):
                     return None

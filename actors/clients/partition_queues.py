@@ -51,6 +51,9 @@ class PartitionQueues:
         be known.
         """
         _, partition_queues = self._topics[topic]
+        if all(rows.keys):
+            yield from _by_key(rows, partition_queues)
+            return
         start = 0
         for keyed, run in groupby([key is not None for key in rows.keys]):
             stop = start + len(list(run))
@@ -106,7 +109,7 @@ def _by_key(rows: RecordColumns, partition_queues: list[PartitionQueue]) -> Iter
     """Yield the records of each partition, in the order in which the partitions first appear."""
     count = len(partition_queues)
     places: defaultdict[int, list[int]] = defaultdict(list)
-    for place, number in enumerate(map(positive_hash, cast(Sequence[bytes], rows.keys))):
+    for place, number in enumerate(map(positive_hash, cast("Sequence[bytes]", rows.keys))):
         places[number % count].append(place)
     for index, chosen in places.items():
         yield RoutedRecords(partition_queues[index], rows.pick(chosen))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
+MAX_HASHES = 65_536
 
 _M = 0x5BD1E995
 _MASK = 0xFFFFFFFF
@@ -26,10 +26,18 @@ def murmur2(data: bytes) -> int:
     return h - (1 << 32) if h & 0x80000000 else h
 
 
-@lru_cache(maxsize=65_536)
-def positive_hash(key: bytes) -> int:
-    """`toPositive(murmur2(key))` with a cache: a new key costs 5 us, a cached one 0.1 us."""
-    return murmur2(key) & 0x7FFFFFFF
+class _Hashes(dict[bytes, int]):
+    """The hashes of recent keys: a new key costs 5 us. `lru_cache` takes several times longer to find a known one."""
+
+    def __missing__(self, key: bytes) -> int:
+        if len(self) >= MAX_HASHES:
+            self.clear()
+        found = self[key] = murmur2(key) & 0x7FFFFFFF
+        return found
+
+
+positive_hash = _Hashes().__getitem__
+"""Kafka's `toPositive(murmur2(key))`."""
 
 
 def partition_of(key: bytes, partitions: int) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.actors.clients import partitioner
 from barnabas.actors.clients.partitioner import murmur2, partition_of
 
 
@@ -25,3 +26,11 @@ def test_murmur2_is_kafkas(key: bytes, expected: int) -> None:
 def test_a_partition_is_the_positive_hash_modulo_the_partitions() -> None:
     assert partition_of(b"abc", 7) == 479470107 % 7
     assert partition_of(b"21", 7) == (-973932308 & 0x7FFFFFFF) % 7
+
+
+def test_the_cache_of_hashes_is_bounded_and_changes_no_result(monkeypatch) -> None:
+    monkeypatch.setattr(partitioner, "MAX_HASHES", 4)
+    hashes = partitioner._Hashes()
+    for key in [b"%d" % (number // 2) for number in range(30)]:
+        assert hashes[key] == murmur2(key) & 0x7FFFFFFF
+        assert len(hashes) <= 4
