@@ -17,11 +17,12 @@ from typing import NamedTuple
 
 from ..storage.checkpoint import RECOVERY_POINTS, read_offsets
 from ..storage.files import FileReader
+from ..storage.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 from ..storage.verify import Finding
 
 ASIDE = ".damaged"
 _SEGMENT = re.compile(r"(?P<base>\d{20})\.log")
-_DERIVED = (".index", ".timeindex", ".snapshot")
+_DERIVED = (".index", ".timeindex", SNAPSHOT_SUFFIX, FORMAT_1_SNAPSHOT_SUFFIX)
 METADATA = "metadata/__cluster_metadata-0"
 
 

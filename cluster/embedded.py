@@ -32,6 +32,7 @@ from ..transport.node_loop import Ending, NodeLoop
 from .assembly import assemble
 from .data_directories import LOG_FILE, ClusterRefused, FormattedCluster
 from .event_file import EventFile
+from .format_migration import migrate
 from .formatting import claim_directory
 from .links.cuts import CutNode, Cuts
 from .links.process import LinkThread
@@ -189,6 +190,7 @@ class NodeThread:
         system = System()
         with closing(_Disk(directory, reserve=RESERVE, system=system)) as disk:
             disk.lock()
+            migrate(disk)
             with (
                 closing(EventFile(directory, self.node)) as events,
                 closing(RotatingLog(directory / LOG_FILE)) as log,

@@ -26,7 +26,7 @@ from ..storage.checkpoint import (
     read_identity,
     write_identity,
 )
-from ..storage.disk import StorageError
+from ..storage.disk import StorageError, flush_now
 from ..storage.files import FileReader
 from ..storage.real_disk import RealDisk
 from ..storage.unsynced import RESERVED
@@ -255,9 +255,7 @@ def make_identity(directory: Path, identity: DirectoryIdentity) -> None:
         disk = RealDisk(directory)
         try:
             write_identity(disk, identity)
-            flush = disk.start_flush()
-            flush.run()
-            disk.finish_flush(flush)
+            flush_now(disk)
         finally:
             disk.close()
     except StorageError as error:

@@ -31,6 +31,7 @@ from .assembly import BROKER, EVENTS, assemble, kafka_listener, node_endpoints
 from .data_directories import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
 from .event_file import EventFile
 from .fault_injection import FAULTS_FILE, InjectionWatcher, allowed
+from .format_migration import migrate
 from .formatting import claim_directory
 from .links import LINKS, dialled
 from .moved_addresses import moved_addresses
@@ -119,6 +120,7 @@ def _live(
     system = System() if obeying is None else obeying.system
     disk = RealDisk(directory, reserve=RESERVE, system=system)
     disk.lock()
+    migrate(disk)
     with closing(EventFile(directory, node_id)) as events:
 
         def on_event(actor: Address, event: Event) -> bytes:

@@ -15,10 +15,11 @@ from msgspec.structs import replace
 
 from ..actors.broker.log_directories import key_of
 from ..storage.checkpoint import IDENTITY
+from ..storage.disk import flush_now
 from ..storage.log import Log
 from ..storage.real_disk import RealDisk
 from ..storage.recovery import RecoverLog
-from ..storage.segment import SEGMENT_NAME
+from ..storage.segment import SEGMENT_NAME, SNAPSHOT_SUFFIX
 from ..storage.settings import LogSettings
 from ..storage.uuids import parse_uuid
 from .config_overrides import in_one_directory
@@ -81,15 +82,13 @@ def _roll_large_segments(directory: Path) -> None:
         for name in filter(key_of, data_names(directory)):
             active = max((directory / name).glob("*.log"), default=None)
             # A clean stop writes a producer snapshot at the log end.
-            at_end = max((directory / name).glob("*.snapshot"), default=None)
+            at_end = max((directory / name).glob(f"*{SNAPSHOT_SUFFIX}"), default=None)
             if active is None or at_end is None or active.stat().st_size < ROLLED_BYTES:
                 continue
             found = RecoverLog(name, int(at_end.stem), clean=True).run(disk)
             if found.clean and found.purged == -1 and found.topic_id is not None:
                 Log.open(disk, name, parse_uuid(found.topic_id), LogSettings(), found).roll()
-        flush = disk.start_flush()
-        flush.run()
-        disk.finish_flush(flush)
+        flush_now(disk)
 
 
 def load_into(formatted: FormattedCluster, snapshot: Snapshot) -> None:

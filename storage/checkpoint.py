@@ -25,7 +25,8 @@ LOG_STARTS = "log-start-offset-checkpoint"
 CLEANED = "cleaner-offset-checkpoint"
 IDENTITY = "meta.properties"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
-LEVEL = 1  # the format version of the identity and of the clean-shutdown marker
+FORMAT = 2  # the stored format of a data directory: `level` in its identity
+LEVEL = 1  # the format version of the clean-shutdown marker
 
 PartitionKey = tuple[str, int]  # (topic, partition)
 
@@ -98,7 +99,7 @@ class DirectoryIdentity(msgspec.Struct, frozen=True):
     node_id: int
     directory_id: str
     voters: tuple[int, ...] = ()
-    level: int = LEVEL
+    level: int = FORMAT
 
 
 class ForeignDirectory(Exception):
@@ -119,8 +120,8 @@ def read_identity(reader: DiskReader) -> DirectoryIdentity | None:
         raise ForeignDirectory(f"{IDENTITY} is damaged: restore it from a backup")
     try:
         level = int(found["level"])
-        if level != LEVEL:
-            raise ForeignDirectory(f"{IDENTITY} has level {level}, this version knows {LEVEL}: use a newer version")
+        if not 1 <= level <= FORMAT:
+            raise ForeignDirectory(f"{IDENTITY} has level {level}, this version knows {FORMAT}: use a newer version")
         voters = tuple(int(word) for word in found["voters"].split(",") if word)
         return DirectoryIdentity(found["cluster.id"], int(found["node.id"]), found["directory.id"], voters, level)
     except (KeyError, ValueError) as error:
@@ -128,7 +129,7 @@ def read_identity(reader: DiskReader) -> DirectoryIdentity | None:
 
 
 def write_identity(disk: Disk, identity: DirectoryIdentity) -> Generation:
-    """Write the identity. Call this only for a directory that has none."""
+    """Write the identity. Call this only for a directory that has none, or at the end of a migration."""
     return disk.replace(
         IDENTITY,
         _encode_properties(

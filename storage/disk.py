@@ -178,3 +178,10 @@ class Flushable(Disk, Protocol):
     def close(self) -> None:
         """Close all file descriptors without a flush."""
         ...
+
+
+def flush_now(disk: Flushable) -> Generation:
+    """Flush in the caller's thread, and return `synced`. Only for a disk on which no node runs."""
+    flush = disk.start_flush()
+    flush.run()
+    return disk.finish_flush(flush)

@@ -5,7 +5,7 @@
         leader-epoch-checkpoint     see `leader_epochs`
         log-start                   the log start offset, once it is not 0
         %020d.log .index .timeindex see `segment`; these files exist from the first record on
-        %020d.snapshot              see `producer_state`; written at each roll and every 64 MiB
+        %020d.producers             see `producer_state`; written at each roll and every 64 MiB
 
 A write reaches the operating system at once and is durable after a flush. Every change returns a generation, and
 `synced` moves `durable_end`. With durability "os", an append requests no flush, except for the first one after a

@@ -41,7 +41,7 @@ from .disk import DiskReader
 from .leader_epochs import EpochEntry, LeaderEpochCache
 from .producer_state import ProducerStates
 from .records import HEADER, HEADER_SIZE, BatchHeader
-from .segment import BadBatch, Segment, batch_fault, segments_in, timeindex_path, walk
+from .segment import SNAPSHOT_SUFFIX, BadBatch, Segment, batch_fault, segments_in, snapshot_path, timeindex_path, walk
 from .settings import LogSettings
 
 EPOCH_CHECKPOINT = "leader-epoch-checkpoint"
@@ -52,7 +52,7 @@ even if it looks valid.
 """
 LOG_START = "log-start"
 COMPACTION = "compaction"
-_SUFFIXES = (".log", ".index", ".timeindex", ".snapshot")
+_SUFFIXES = (".log", ".index", ".timeindex", SNAPSHOT_SUFFIX)
 
 
 def encode_start(offset: int) -> bytes:
@@ -240,7 +240,9 @@ class _Recovery:
         first = bases[0] if bases else self.log_start
         limit = self.known + 1 if self.clean else self.known
         if not self.job.thorough:
-            offsets = sorted(int(name[:20]) for name in names if name.endswith(".snapshot") and name[:20].isdecimal())
+            offsets = sorted(
+                int(name[:20]) for name in names if name.endswith(SNAPSHOT_SUFFIX) and name[:20].isdecimal()
+            )
             known = max(self.known, self.deleted)
             self.usable = [offset for offset in offsets if first <= offset < limit or offset == first <= known]
         walk_from = first
@@ -265,7 +267,7 @@ class _Recovery:
         return walk_from
 
     def _snapshot(self, offset: int) -> ProducerStates | None:
-        path = f"{self.directory}/{offset:020d}.snapshot"
+        path = snapshot_path(self.directory, offset)
         try:
             at, states = ProducerStates.decode(self.reader.read(path, 0, self.reader.size(path) or 0))
         except ValueError:
@@ -392,6 +394,6 @@ class _Recovery:
             if len(stem) != 20 or not stem.isdecimal() or dot + suffix not in _SUFFIXES or suffix == "log":
                 continue
             offset = int(stem)
-            if offset not in (self.usable if suffix == "snapshot" else kept):
+            if offset not in (self.usable if dot + suffix == SNAPSHOT_SUFFIX else kept):
                 strays.append(f"{self.directory}/{name}")
         return strays

@@ -41,6 +41,10 @@ class BadBatch(Exception):
         self.sentence = sentence
 
 
+SNAPSHOT_SUFFIX = ".producers"  # not Kafka's name, because the content is not Kafka's
+FORMAT_1_SNAPSHOT_SUFFIX = ".snapshot"
+
+
 def log_path(directory: str, base: int) -> str:
     return f"{directory}/{base:020d}.log"
 
@@ -54,7 +58,7 @@ def timeindex_path(directory: str, base: int) -> str:
 
 
 def snapshot_path(directory: str, offset: int) -> str:
-    return f"{directory}/{offset:020d}.snapshot"
+    return f"{directory}/{offset:020d}{SNAPSHOT_SUFFIX}"
 
 
 def cleaned_path(directory: str, base: int) -> str:

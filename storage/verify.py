@@ -28,7 +28,15 @@ from .leader_epochs import LeaderEpochCache
 from .producer_state import ProducerStates
 from .records import BatchHeader, InvalidBatch, parse_header
 from .recovery import COMPACTION, EPOCH_CHECKPOINT, METADATA, NAMED, read_purged, read_start
-from .segment import BadBatch, index_path, segments_in, snapshot_path, timeindex_path, walk
+from .segment import (
+    FORMAT_1_SNAPSHOT_SUFFIX,
+    SNAPSHOT_SUFFIX,
+    BadBatch,
+    index_path,
+    segments_in,
+    timeindex_path,
+    walk,
+)
 
 _DIRECTORY = re.compile(r"(?P<topic>[A-Za-z0-9._-]+)-(?P<partition>\d+)/")
 
@@ -322,8 +330,9 @@ class _Verify:
                     self._found(path, at, f"the newest timestamp up to offset {base + offset} is not {timestamp}")
 
     def _snapshots(self, names: set[str]) -> None:
-        for name in sorted(name for name in names if re.fullmatch(r"\d{20}\.snapshot", name)):
-            path = snapshot_path(self.directory, int(name[:20]))
+        suffixes = (SNAPSHOT_SUFFIX, FORMAT_1_SNAPSHOT_SUFFIX)
+        for name in sorted(name for name in names if name[:20].isdecimal() and name[20:] in suffixes):
+            path = f"{self.directory}/{name}"
             try:
                 offset, _ = ProducerStates.decode(self._content(path))
                 if offset != int(name[:20]):

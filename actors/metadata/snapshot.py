@@ -18,7 +18,7 @@ from .records import LEVEL, BrokersConfigured, ClusterDefaults, RequestDone
 from .state import BrokerState, PartitionState, TopicState
 
 DIRECTORY = "snapshots"
-SUFFIX = ".checkpoint"
+SUFFIX = ".image"  # not Kafka's name, because the content is not Kafka's
 KEPT = 2
 MAGIC = b"BARNABAS"
 FORMAT_LEVEL = 1

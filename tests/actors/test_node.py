@@ -9,9 +9,8 @@ from random import Random
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Millis, Timer
 from barnabas.actors.messages import VERSION, Envelope, GiveProducerId, PeerGone, Reborn
 from barnabas.actors.node import Effects, Node
-from barnabas.storage.disk import DiskReader, Generation
+from barnabas.storage.disk import DiskReader, Generation, flush_now
 from barnabas.storage.memory_disk import MemoryDisk
-from support.logs import flush_disk
 
 
 class Tick(Timer, frozen=True):
@@ -97,14 +96,14 @@ def test_what_must_wait_leaves_when_it_is_durable() -> None:
     assert scene.sent() == []
     scene.node.synced(Generation(generation - 1), Millis(1_001), Millis(0))
     assert scene.sent() == []
-    scene.node.synced(flush_disk(scene.disk), Millis(1_001), Millis(0))
+    scene.node.synced(flush_now(scene.disk), Millis(1_001), Millis(0))
     assert scene.sent() == [("n2", ASK)]
 
 
 def test_what_is_durable_already_does_not_wait() -> None:
     scene = Scene()
     generation = scene.ctx.disk.append("vote", b"1")
-    flush_disk(scene.disk)
+    flush_now(scene.disk)
     scene.ctx.send(Address("n2/a"), ASK, after=generation)
     assert scene.sent() == [("n2", ASK)]
 
@@ -122,7 +121,7 @@ def test_what_waits_for_the_same_leaves_in_order() -> None:
     generation = scene.ctx.disk.append("vote", b"1")
     scene.ctx.send(Address("n2/a"), ASK, after=generation)
     scene.ctx.send(Address("n2/a"), OTHER, after=generation)
-    scene.node.synced(flush_disk(scene.disk), Millis(1_001), Millis(0))
+    scene.node.synced(flush_now(scene.disk), Millis(1_001), Millis(0))
     assert scene.sent() == [("n2", ASK), ("n2", OTHER)]
 
 
@@ -131,7 +130,7 @@ def test_what_waits_leaves_before_the_actors_hear_of_it() -> None:
     scene = Scene()
     generation = scene.ctx.disk.append("vote", b"1")
     scene.ctx.send(Address("n1/b"), ASK, after=generation)
-    scene.node.synced(flush_disk(scene.disk), Millis(1_001), Millis(0))
+    scene.node.synced(flush_now(scene.disk), Millis(1_001), Millis(0))
     assert scene.a.heard == [("synced", generation)]
     assert scene.b.heard == [("synced", generation), (Address("n1/a"), ASK)]
 
@@ -140,7 +139,7 @@ def test_what_waits_dies_with_the_node() -> None:
     scene = Scene()
     generation = scene.ctx.disk.append("vote", b"1")
     scene.ctx.send(Address("n2/a"), ASK, after=generation)
-    flush_disk(scene.disk)
+    flush_now(scene.disk)
     reborn = Node("n1", Incarnation(12), scene.disk, Random(2), {"a": Count()})
     reborn.start(Millis(2_000), Millis(0))
     reborn.synced(scene.disk.synced, Millis(2_001), Millis(0))

@@ -21,6 +21,8 @@ import pytest
 import barnabas
 from barnabas.cli.chaos import scenario
 from barnabas.cli.main import parser
+from barnabas.storage.checkpoint import FORMAT, read_identity
+from barnabas.storage.files import FileReader
 from formats.example import contents, opened, produce_again, unpack
 from formats.public_names import command_names, event_names, missing, python_names
 from formats.session import play
@@ -29,10 +31,11 @@ from support.recipes import recipes, run, run_tests
 
 HERE = Path(__file__).resolve().parent
 DOCS = HERE.parents[1] / "docs"
-FORMATS = sorted(path.parent for path in HERE.glob("*/expected.json"))
+RELEASED = sorted(path.parent for path in HERE.glob("*/names.json"))
+UNRELEASED = sorted(path.parent for path in HERE.glob("*/expected.json") if path.parent not in RELEASED)
 
 
-@pytest.fixture(scope="module", params=FORMATS, ids=lambda path: f"format-{path.name}")
+@pytest.fixture(scope="module", params=RELEASED, ids=lambda path: f"format-{path.name}")
 def stored(request: pytest.FixtureRequest) -> Path:
     """The folder of a format."""
     folder: Path = request.param
@@ -72,11 +75,30 @@ def test_a_cluster_that_was_stopped_opens_whole(cluster: Opened) -> None:
 
 
 def test_a_cluster_whose_nodes_were_killed_opens_whole(stored: Path, tmp_path: Path) -> None:
-    with home(tmp_path) as place:
-        unpack(stored / "killed.tar.xz", place)
+    open_and_compare(stored, "killed", tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("end", ["stopped", "killed"])
+@pytest.mark.parametrize("folder", UNRELEASED, ids=lambda path: path.name)
+def test_data_from_between_releases_opens_whole(folder: Path, end: str, tmp_path: Path) -> None:
+    open_and_compare(folder, end, tmp_path)
+
+
+def open_and_compare(folder: Path, end: str, directory: Path) -> None:
+    with home(directory) as place:
+        data = unpack(folder / f"{end}.tar.xz", place)
         with opened(place) as where:
-            compare(read(stored / "expected.json")["killed"], contents(**where))
+            compare(read(folder / "expected.json")[end], contents(**where))
         assert place.barnabas("verify", "barnabas-data").code == 0
+        assert [read_identity(FileReader(node)).level for node in data.glob("node-?")] == [FORMAT] * 3
+
+
+def test_nodes_in_threads_migrate_their_data_too(stored: Path, tmp_path: Path) -> None:
+    with home(tmp_path) as place:
+        data = unpack(stored / "killed.tar.xz", place)
+        with barnabas.Cluster(brokers=3, data=data, isolation="thread"):
+            assert [read_identity(FileReader(node)).level for node in data.glob("node-?")] == [FORMAT] * 3
 
 
 def compare(expected: dict[str, Any], found: dict[str, Any]) -> None:

@@ -368,7 +368,7 @@ def test_producers_are_known_after_a_restart_as_if_nothing_had_been_cleaned() ->
     assert replayed == states
     keeper.point = 0
     for name in keeper.disk.list(NAME):
-        if name.endswith(".snapshot"):
+        if name.endswith(".producers"):
             keeper.disk.delete(f"{NAME}/{name}")
     keeper.restart(power=False)
     assert keeper.log.producers == states

@@ -71,7 +71,7 @@ def test_every_changed_byte_of_every_batch_is_found() -> None:
 def test_every_changed_byte_of_an_index_or_snapshot_is_found() -> None:
     disk = written()
     for name in disk.list(NAME):
-        if name.endswith((".index", ".timeindex", ".snapshot")):
+        if name.endswith((".index", ".timeindex", ".producers")):
             good = content(disk, f"{NAME}/{name}")
             assert good
             for bad in flips(good):
@@ -160,7 +160,7 @@ def test_a_lost_segment_below_the_recovery_point_is_corruption() -> None:
             Log.open(disk, NAME, TOPIC_ID, SETTINGS, recovered)
 
 
-@pytest.mark.parametrize("suffix", [".index", ".timeindex", ".snapshot", "leader-epoch-checkpoint"])
+@pytest.mark.parametrize("suffix", [".index", ".timeindex", ".producers", "leader-epoch-checkpoint"])
 def test_what_can_be_derived_is_rebuilt(suffix: str) -> None:
     for damage in ("delete", "cut", "garbage"):
         disk = written()

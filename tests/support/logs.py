@@ -7,7 +7,7 @@ from random import Random
 
 from barnabas.actors.messages import Partition, TopicId
 from barnabas.actors.metadata.state import PartitionState
-from barnabas.storage.disk import Generation
+from barnabas.storage.disk import Generation, flush_now
 from barnabas.storage.log import Log
 from barnabas.storage.memory_disk import MemoryDisk
 from barnabas.storage.records import Record, decode_batch, encode_batch, iter_headers
@@ -47,15 +47,9 @@ def flush(log: Log) -> Generation:
     """Make everything on the disk of this log durable."""
     disk = log.disk
     assert isinstance(disk, MemoryDisk)
-    generation = flush_disk(disk)
+    generation = flush_now(disk)
     log.synced(generation)
     return generation
-
-
-def flush_disk(disk: MemoryDisk) -> Generation:
-    flushing = disk.start_flush()
-    flushing.run()
-    return disk.finish_flush(flushing)
 
 
 def values(data: bytes | bytearray | memoryview) -> str:

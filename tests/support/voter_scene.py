@@ -23,10 +23,10 @@ from barnabas.actors.messages import (
 from barnabas.actors.quorum.config import ElectionTimer
 from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
 from barnabas.simulation.world import Boot, World
-from barnabas.storage.disk import Generation, JobId
+from barnabas.storage.disk import Generation, JobId, flush_now
 from barnabas.storage.memory_disk import MemoryDisk
 
-from .logs import batch, flush_disk
+from .logs import batch
 from .raft_world import VoterActor
 from .recording import Recording
 
@@ -81,7 +81,7 @@ class Voter1(Actor):
         self.start()
 
     def sync(self) -> None:
-        generation = flush_disk(self.disk)
+        generation = flush_now(self.disk)
         held, self.ctx.held = self.ctx.held, []
         for after, to, message in held:
             self.ctx.send(to, message, after)

@@ -16,11 +16,11 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.actors.replication.replica import Replica
 from barnabas.storage.checkpoint import HIGH_WATERMARKS, RECOVERY_POINTS, read_offsets
-from barnabas.storage.disk import JobId
+from barnabas.storage.disk import JobId, flush_now
 from barnabas.storage.memory_disk import MemoryDisk
 from barnabas.storage.recovery import topic_id_in
 from barnabas.storage.uuids import parse_uuid
-from support.logs import P0, WALL_MS, batch, content, flush_disk
+from support.logs import P0, WALL_MS, batch, content
 from support.recording import Recording
 
 OTHER = TopicId("B" * 21 + "Q")
@@ -60,10 +60,10 @@ def written(words: str, *, checkpoint: bool = True) -> Recording:
     replicas, replica = opened(ctx)
     for word in words:
         replica.log.append(batch(word), 0, WALL_MS)
-    replica.log.synced(flush_disk(disk_of(ctx)))
+    replica.log.synced(flush_now(disk_of(ctx)))
     if checkpoint:
         replicas.checkpoint(ctx.disk)
-        flush_disk(disk_of(ctx))
+        flush_now(disk_of(ctx))
     return ctx
 
 
@@ -243,7 +243,7 @@ def test_damage_is_still_damage_after_a_checkpoint_and_another_start() -> None:
     ctx = written("abc")
     damage(ctx)
     recover(ctx).checkpoint(ctx.disk)  # the broker has not registered yet, so it opens and renames nothing
-    flush_disk(disk_of(ctx))
+    flush_now(disk_of(ctx))
     assert read_offsets(ctx.disk, RECOVERY_POINTS).offsets == {("orders", 0): 3}
     [claim], _ = recover(ctx).claims(ctx.disk)
     assert claim.damaged
@@ -315,7 +315,7 @@ def test_a_checkpoint_does_not_raise_the_point_of_a_cut_that_waits() -> None:
     ctx = written("abc")
     replicas, replica = opened(ctx)
     what = image().partitions[P0]
-    replica.log.synced(flush_disk(disk_of(ctx)))
+    replica.log.synced(flush_now(disk_of(ctx)))
     following = replica.follow(what, partial(replicas.lower, replica, disk=ctx.disk))
     following.diverged(0, 1)
     assert following.truncating is not None
@@ -330,13 +330,13 @@ def test_a_power_loss_after_a_cut_leaves_no_damage() -> None:
         disk = disk_of(ctx)
         disk._random.seed(seed)
         replicas, replica = opened(ctx)
-        replica.log.synced(flush_disk(disk))
+        replica.log.synced(flush_now(disk))
         replicas.checkpoint(disk)
-        flush_disk(disk)
+        flush_now(disk)
         following = replica.follow(image().partitions[P0], partial(replicas.lower, replica, disk=disk))
         following.diverged(0, 2)
         if seed % 2:
-            following.synced(flush_disk(disk))
+            following.synced(flush_now(disk))
         disk.power_loss()
         [claim] = recover(ctx).claims(disk)[0]
         assert claim.damaged == ""
@@ -401,7 +401,7 @@ def test_topics_that_differ_in_case_alone_have_two_directories_also_where_the_di
         assert [replica.log.end for replica in found] == [records, records]
         for replica in found:
             replica.log.append(batch("a"), 0, WALL_MS)
-        flush_disk(disk_of(ctx))
+        flush_now(disk_of(ctx))
 
 
 def test_topics_that_differ_in_case_alone_have_their_names_where_the_disk_knows_case() -> None:
@@ -489,7 +489,7 @@ def test_a_log_is_not_held_to_what_an_earlier_one_of_its_name_had_durable(
         replicas = recover(ctx)
     _, replica = opened(ctx, replicas, topic)
     replica.log.append(batch("x"), 0, WALL_MS)
-    replica.log.synced(flush_disk(disk))
+    replica.log.synced(flush_now(disk))
     (disk.power_loss if loses_power else disk.crash)()
     [claim], _ = (replicas := recover(ctx)).claims(disk)
     assert (claim.partition.topic, claim.end, claim.damaged) == (topic, 1, "")
@@ -504,7 +504,7 @@ def test_a_log_does_not_begin_with_the_high_watermark_of_an_earlier_one_of_its_n
     replicas.delete(P0, ctx)
     _, replica = opened(ctx, replicas, OTHER)
     replica.log.append(batch("x"), 0, WALL_MS)
-    replica.log.synced(flush_disk(disk_of(ctx)))
+    replica.log.synced(flush_now(disk_of(ctx)))
     disk_of(ctx).crash()
     _, replica = opened(ctx, topic=OTHER)
     assert (replica.log.end, replica.hw) == (1, 0)

@@ -20,9 +20,9 @@ from barnabas.actors.metadata.records import LeaderChanged, ProducerIdsTaken
 from barnabas.actors.metadata.snapshot import bases, path_of
 from barnabas.actors.quorum.log import LogBase
 from barnabas.simulation.machines import SNAPSHOT_RECORDS
+from barnabas.storage.disk import flush_now
 from barnabas.storage.memory_disk import MemoryDisk
 from support.cluster_world import Cluster
-from support.logs import flush_disk
 from support.recording import OneVoter, Recording
 
 
@@ -159,7 +159,7 @@ class Scene:
 
     def flush(self) -> None:
         assert isinstance(self.ctx.disk, MemoryDisk)
-        self.snapshots.on_synced(flush_disk(self.ctx.disk), self.ctx)
+        self.snapshots.on_synced(flush_now(self.ctx.disk), self.ctx)
 
     @property
     def told(self) -> list[str]:
@@ -185,7 +185,7 @@ def test_a_snapshot_that_cannot_be_read_back_stands_for_nothing() -> None:
     scene.decide(15)
     disk = scene.ctx.disk
     assert isinstance(disk, MemoryDisk)
-    generation = flush_disk(disk)
+    generation = flush_now(disk)
     newest = max(bases(disk))
     disk.corrupt(path_of(newest, bases(disk)[newest]), 50, 3)
     scene.snapshots.on_synced(generation, scene.ctx)
