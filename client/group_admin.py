@@ -81,7 +81,8 @@ class GroupAdmin(ClientCore):
     def _committed_offsets(self, group: str, timeout: float) -> PendingRequest[dict[Partition, tuple[int, str]]]:
         def read(answer: object) -> dict[Partition, tuple[int, str]]:
             assert isinstance(answer, OffsetsFetched), "who fetches offsets gets them"
-            return {Partition(*kept.partition): (kept.offset, kept.metadata) for kept in answer.offsets}
+            real = [kept for kept in answer.offsets if kept.offset >= 0]  # Kafka clients may commit negative numbers
+            return {Partition(*kept.partition): (kept.offset, kept.metadata) for kept in real}
 
         request = FetchOffsets(0, group, ANY_TERM)
         return self._ask(lambda reply: AskCoordinator(reply, request, int(timeout * 1000)), timeout, read)

@@ -12,14 +12,14 @@ class NewOffset(Part, frozen=True):
     """The offset to commit for one partition: that of the next record to read. `leader_epoch` belongs to the last
     record read (-1: not known). `metadata` is for the client's own use.
 
-    `forget` deletes the committed offset. Kafka's clients send a negative offset for this.
+    Only Kafka's clients set `may_be_negative`. Consumers treat a negative offset like a missing one.
     """
 
     partition: Partition
     offset: int
     leader_epoch: int = -1
     metadata: str = ""
-    forget: bool = False
+    may_be_negative: bool = False
 
 
 class CommitOffsets(GroupRequest, frozen=True):

@@ -93,19 +93,15 @@ def test_an_offset_that_cannot_be_is_refused_in_words_and_the_others_are_kept(
     ]
 
 
-def test_a_member_takes_its_offset_back_and_the_next_coordinator_knows_none() -> None:
+def test_the_next_coordinator_knows_the_negative_offset_of_a_kafka_client() -> None:
     scene = Scene()
-    member = scene.member("a", "orders")
-    scene.commit_offset(7, member="a", epoch=member.epoch, sequence=1)
-    back = [NewOffset(Partition(ORDERS.id, index), -2, forget=True) for index in (0, 1)]
-    done = scene.commit_offset(0, member="a", epoch=member.epoch, sequence=2, offsets=back)
-    assert [outcome.error for outcome in done.partitions] == [ErrorCode.NONE] * 2, "also where there was none"
-    assert scene.ask(FetchOffsets(1, "g", -1), OffsetsFetched).offsets == []
+    scene.commit_offset(7)
+    scene.commit_offset(0, offsets=[NewOffset(Partition(ORDERS.id, 0), -2, may_be_negative=True)])
     scene.lose()
     scene.crash()
     scene.begin()
     scene.sleep(10)
-    assert scene.ask(FetchOffsets(1, "g", -1), OffsetsFetched).offsets == []
+    assert scene.offset() == -2
 
 
 def test_an_old_copy_of_a_commit_takes_nothing_back() -> None:
@@ -323,7 +319,7 @@ def test_a_wall_clock_that_jumps_expires_nothing_at_once() -> None:
 
 
 def send_commit(scene: Scene, sender: str, index: int, offset: int) -> None:
-    new = NewOffset(Partition(ORDERS.id, index), offset, forget=offset < 0)
+    new = NewOffset(Partition(ORDERS.id, index), offset)
     scene.hear(CommitOffsets(1, "g", -1, "", -1, [new]), sender)
 
 
@@ -331,8 +327,10 @@ def test_a_fetch_gets_the_offsets_at_the_high_watermark_while_commits_wait() -> 
     scene = Scene()
     scene.commit_offset(3)
     scene.held = True
-    for index, offset in [(0, 4), (1, 7), (0, -1), (0, 5)]:
+    for index, offset in [(0, 4), (1, 7)]:
         send_commit(scene, "@writer/client", index, offset)
+    scene.hear(DeleteOffsets(1, "g", -1, [Partition(ORDERS.id, 0)]), "@writer/client")
+    send_commit(scene, "@writer/client", 0, 5)
     seen = []
     for _, end, _ in scene.batches:
         scene.hear(Committed(HOME, scene.epoch, end))

@@ -3,9 +3,8 @@
 Kafka's clients send topic names, and the coordinator stores topic ids. So a topic that was deleted and created again
 has no committed offsets.
 
-A commit of a negative offset deletes the committed offset. kafkajs resets groups in this way (-2, -1), so that their
-members begin at the position that `fromBeginning` selects. Kafka stores the negative number. Here clients read -1
-afterwards, and they treat both in the same way.
+A negative offset is stored like any other, as in Kafka. kafkajs resets groups in this way: -2 stands for the earliest
+offset, and -1 for the latest.
 """
 
 from __future__ import annotations
@@ -71,7 +70,7 @@ async def offset_commit(request: OffsetCommitRequest, context: RequestContext) -
             if partition is not None:
                 metadata = asked.committed_metadata or ""
                 offset, epoch = asked.committed_offset, asked.committed_leader_epoch
-                offsets.append(NewOffset(partition, offset, epoch, metadata, forget=offset < 0))
+                offsets.append(NewOffset(partition, offset, epoch, metadata, may_be_negative=True))
     outcomes: dict[Partition, ErrorCode] = {}
     error = ErrorCode.NONE
     if offsets or not request.topics:
