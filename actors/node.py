@@ -18,9 +18,12 @@ from __future__ import annotations
 from collections import deque
 from heapq import heappop, heappush
 from random import Random
-from typing import NamedTuple
+from typing import Any
+
+import msgspec
 
 from ..storage.disk import Disk, Generation, JobId
+from ..storage.forwarding import forwarded
 from ..storage.jobs import Job
 from .controlled_time import ControlledTime
 from .kernel import (
@@ -35,7 +38,6 @@ from .kernel import (
     Timer,
     actor_of,
     address,
-    node_of,
 )
 from .lateness import Lateness
 from .messages import VERSION, Envelope, PeerBack, PeerGone, Reborn
@@ -45,14 +47,16 @@ LOCAL = Address("local")
 """The sender of messages from the process itself to one of its actors."""
 
 
-class Outgoing(NamedTuple):
-    """An envelope for a node (an endpoint) or a route (`@...`)."""
+Outgoing = tuple[str, Envelope]
+"""An envelope for a node (an endpoint) or a route (`@...`)."""
 
-    to: str
-    envelope: Envelope
+_TimerEntry = list[Any]
+"""Deadline, sequence number, context and timer. The timer becomes None when it is cancelled or set again."""
+
+_UNKNOWN = Incarnation(0)
 
 
-class Effects(NamedTuple):
+class Effects(msgspec.Struct):
     """The effects that a node asks for. A message is included only when everything that it must wait for is durable;
     the effects have no other order.
     """
@@ -67,63 +71,55 @@ class Effects(NamedTuple):
 class _Context(Context):
     """Gives one actor of a node access to time, network, disk and timers."""
 
+    me: Address = forwarded("_me")
+    incarnation: Incarnation = forwarded("_node.incarnation")
+    now: Millis = forwarded("_node.now")
+    wall: Millis = forwarded("_node.wall")
+    lateness: Lateness = forwarded("_node.lateness")
+    random: Random = forwarded("_node.random")
+    time: ControlledTime = forwarded("_node.time")
+    disk: Disk = forwarded("_node.disk")
+
     def __init__(self, node: Node, actor: str) -> None:
         self._node = node
         self._actor = actor
         self._me = address(node.endpoint, actor)
-
-    @property
-    def me(self) -> Address:
-        return self._me
-
-    @property
-    def incarnation(self) -> Incarnation:
-        return self._node.incarnation
-
-    @property
-    def now(self) -> Millis:
-        return self._node.now
-
-    @property
-    def wall(self) -> Millis:
-        return self._node.wall
-
-    @property
-    def lateness(self) -> Lateness:
-        return self._node.lateness
-
-    @property
-    def random(self) -> Random:
-        return self._node.random
-
-    @property
-    def time(self) -> ControlledTime:
-        return self._node.time
-
-    @property
-    def disk(self) -> Disk:
-        return self._node.disk
+        self._timers: dict[Timer, _TimerEntry] = {}
 
     def send(self, to: Address, message: Message, after: Generation | None = None) -> None:
-        self._node._send(self._actor, to, message, after)
+        node = self._node
+        peer, _, actor = to.rpartition("/")
+        envelope = Envelope(VERSION, self._me, node.incarnation, actor, node._lives.get(peer, _UNKNOWN), message)
+        if after is None or after <= node.disk.synced:
+            node._hand_out(peer, envelope)
+        else:
+            node._held.append((after, (peer, envelope)))
 
     def publish(self, topic: str, message: Message) -> None:
-        self._node._publish(self._actor, topic, message)
+        envelope = Envelope(VERSION, self._me, self.incarnation, "", _UNKNOWN, message)
+        self._node._changed_effects().published.append((topic, envelope))
 
     def set_timer(self, timer: Timer, delay_ms: int) -> None:
-        self._node._set_timer(self._actor, timer, delay_ms)
+        node = self._node
+        if earlier := self._timers.get(timer):
+            earlier[3] = None
+        node._sequence += 1
+        entry = self._timers[timer] = [node.now + delay_ms if delay_ms > 0 else node.now, node._sequence, self, timer]
+        heappush(node._heap, entry)
 
     def cancel_timer(self, timer: Timer) -> None:
-        self._node._timers.pop((self._actor, timer), None)
+        if entry := self._timers.pop(timer, None):
+            entry[3] = None
 
     def submit(self, job: Job) -> JobId:
         return self._node._submit(self._actor, job)
 
     def emit(self, event: Event) -> None:
-        self._node._events.append((self._me, event))
+        self._node._changed_effects().events.append((self._me, event))
 
     def stop(self, reason: str) -> None:
-        self._node._stop = self._node._stop or reason
+        effects = self._node._changed_effects()
+        effects.stop = effects.stop or reason
 
 
 class Node:
@@ -149,17 +145,13 @@ class Node:
         self.ran: set[str] = set()
         self._contexts = {name: _Context(self, name) for name in actors}
         self._lives: dict[str, Incarnation] = {}  # by endpoint and by route: the incarnation in the last message
-        self._timers: dict[tuple[str, Timer], tuple[Millis, int]] = {}
-        self._heap: list[tuple[Millis, int, str, Timer]] = []
+        self._heap: list[_TimerEntry] = []
         self._sequence = 0
         self._held: deque[tuple[Generation, Outgoing]] = deque()
         self._local: deque[tuple[str, Address, Message]] = deque()
         self._jobs: dict[JobId, tuple[str, Job]] = {}
-        self._outgoing: list[Outgoing] = []
-        self._published: list[tuple[str, Envelope]] = []
-        self._submitted: list[tuple[JobId, Job]] = []
-        self._events: list[tuple[Address, Event]] = []
-        self._stop: str | None = None
+        self._effects = Effects([], [], [], [], None)
+        self.has_effects = False  # whether `flush` has anything new
 
     # --- Inputs ---
 
@@ -179,17 +171,18 @@ class Node:
         if envelope.to_incarnation not in (0, self.incarnation):
             self.dropped += 1
             if type(body) is not Reborn:
-                to = address(origin, actor_of(Address(envelope.sender)))
-                self._hand_out(Outgoing(origin, self._envelope(envelope.to, to, Reborn())))
+                me, to = address(self.endpoint, envelope.to), actor_of(Address(envelope.sender))
+                self._hand_out(origin, Envelope(VERSION, me, self.incarnation, to, envelope.incarnation, Reborn()))
             return
         actor = self.actors.get(envelope.to)
         if actor is None:
             self.dropped += type(body) is not Reborn
             return
-        sender = address(origin, actor_of(Address(envelope.sender)))
+        sender = Address(f"{origin}/{envelope.sender.rpartition('/')[2]}")
         self.ran.add(envelope.to)
         actor.on_message(sender, body, self._contexts[envelope.to])
-        self._drain()
+        if self._local:
+            self._drain()
 
     def tell(self, actor: str, message: Message, now: Millis, wall: Millis) -> None:
         """Deliver a message from the process itself to one of its actors."""
@@ -232,13 +225,14 @@ class Node:
         """Fire all timers that are due, in the order of their deadlines."""
         self.now, self.wall = now, wall
         while self._heap and self._heap[0][0] <= now:
-            due, sequence, name, timer = heappop(self._heap)
-            if self._timers.get((name, timer)) != (due, sequence):
+            due, _, context, timer = heappop(self._heap)
+            if timer is None:
                 continue
-            del self._timers[name, timer]
+            del context._timers[timer]
+            name = context._actor
             self.lateness.timer_fired(due, now)
             self.ran.add(name)
-            self.actors[name].on_timer(timer, self._contexts[name])
+            self.actors[name].on_timer(timer, context)
             self._drain()
 
     def synced(self, generation: Generation, now: Millis, wall: Millis) -> None:
@@ -249,7 +243,7 @@ class Node:
         keep: deque[tuple[Generation, Outgoing]] = deque()
         for after, outgoing in self._held:
             if after <= generation:
-                self._hand_out(outgoing)
+                self._hand_out(*outgoing)
             else:
                 keep.append((after, outgoing))
         self._held = keep
@@ -270,56 +264,36 @@ class Node:
 
     def flush(self) -> Effects:
         """Return all effects since the last call."""
-        effects = Effects(self._outgoing, self._published, self._submitted, self._events, self._stop)
-        self._outgoing, self._published, self._submitted, self._events = [], [], [], []
+        effects = self._effects
+        self._effects, self.has_effects = Effects([], [], [], [], effects.stop), False
         return effects
 
     @property
     def deadline(self) -> Millis | None:
         """When `advance` must be called next, or None."""
-        while self._heap:
-            due, sequence, name, timer = self._heap[0]
-            if self._timers.get((name, timer)) == (due, sequence):
-                return due
-            heappop(self._heap)
-        return None
+        heap = self._heap
+        while heap and heap[0][3] is None:
+            heappop(heap)
+        return heap[0][0] if heap else None
 
     # --- Requests of the contexts ---
 
-    def _envelope(self, actor: str, to: Address, body: Message) -> Envelope:
-        node, _, target = to.rpartition("/")
-        life = self._lives.get(node, Incarnation(0))
-        return Envelope(VERSION, address(self.endpoint, actor), self.incarnation, target, life, body)
+    def _changed_effects(self) -> Effects:
+        self.has_effects = True
+        return self._effects
 
-    def _send(self, actor: str, to: Address, message: Message, after: Generation | None) -> None:
-        outgoing = Outgoing(node_of(to), self._envelope(actor, to, message))
-        if after is None or after <= self.disk.synced:
-            self._hand_out(outgoing)
-        else:
-            self._held.append((after, outgoing))
-
-    def _hand_out(self, outgoing: Outgoing) -> None:
-        if outgoing.to == self.endpoint:
-            envelope = outgoing.envelope
+    def _hand_out(self, to: str, envelope: Envelope) -> None:
+        if to == self.endpoint:
             self._local.append((envelope.to, Address(envelope.sender), envelope.body))
         else:
-            self._outgoing.append(outgoing)
-
-    def _publish(self, actor: str, topic: str, message: Message) -> None:
-        envelope = Envelope(VERSION, address(self.endpoint, actor), self.incarnation, "", Incarnation(0), message)
-        self._published.append((topic, envelope))
-
-    def _set_timer(self, actor: str, timer: Timer, delay_ms: int) -> None:
-        due = Millis(self.now + max(0, delay_ms))
-        self._sequence += 1
-        self._timers[actor, timer] = (due, self._sequence)
-        heappush(self._heap, (due, self._sequence, actor, timer))
+            self.has_effects = True
+            self._effects.outgoing.append((to, envelope))
 
     def _submit(self, actor: str, job: Job) -> JobId:
         self._sequence += 1
         job_id = JobId(self._sequence)
         self._jobs[job_id] = (actor, job)
-        self._submitted.append((job_id, job))
+        self._changed_effects().jobs.append((job_id, job))
         return job_id
 
     def _drain(self) -> None:

@@ -28,12 +28,12 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from operator import attrgetter
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
 from .disk import Buffer, Disk, DiskFull, Generation
+from .forwarding import forwarded
 from .leader_epochs import LeaderEpochCache
 from .producer_snapshots import ProducerSnapshots
 from .producer_state import ProducerStates
@@ -83,30 +83,25 @@ def encode_metadata(topic_id: bytes) -> bytes:
     return f"version: 0\ntopic_id: {format_uuid(topic_id)}".encode()
 
 
-def _view(path: str) -> Any:  # noqa: ANN401
-    """Return a read-only property for an attribute of a part. Unlike `@property`, it costs no Python call."""
-    return property(attrgetter(path))
-
-
 class Log:
     """The log of one partition. Create it with `Log.open`. It belongs to a single actor.
 
     The log itself appends, truncates, and knows what is durable. Its parts do the rest, and none of them knows the log.
     """
 
-    settings: Final[LogSettings] = _view("chain.settings")
-    start: Final[int] = _view("chain.start")
-    end: Final[int] = _view("chain.end")
-    epochs: Final[LeaderEpochCache] = _view("chain.epochs")
-    segments: Final[list[Segment]] = _view("chain.segments")
-    size_bytes: Final[int] = _view("chain.size_bytes")
-    purged: Final[int] = _view("chain.purged")
-    compacted: Final[bool] = _view("chain.compacted")
-    producers: Final[ProducerStates] = _view("_snapshots.producers")
-    snapshots: Final[list[int]] = _view("_snapshots.offsets")
-    read_to: Final[int] = _view("_reader.read_to")
-    swapping: Final[bool] = _view("_swapper.swapping")
-    durable_start: Final[int] = _view("_trimmer.durable_start")
+    settings: Final[LogSettings] = forwarded("chain.settings")
+    start: Final[int] = forwarded("chain.start")
+    end: Final[int] = forwarded("chain.end")
+    epochs: Final[LeaderEpochCache] = forwarded("chain.epochs")
+    segments: Final[list[Segment]] = forwarded("chain.segments")
+    size_bytes: Final[int] = forwarded("chain.size_bytes")
+    purged: Final[int] = forwarded("chain.purged")
+    compacted: Final[bool] = forwarded("chain.compacted")
+    producers: Final[ProducerStates] = forwarded("_snapshots.producers")
+    snapshots: Final[list[int]] = forwarded("_snapshots.offsets")
+    read_to: Final[int] = forwarded("_reader.read_to")
+    swapping: Final[bool] = forwarded("_swapper.swapping")
+    durable_start: Final[int] = forwarded("_trimmer.durable_start")
 
     def __init__(
         self, disk: Disk, directory: str, topic_id: bytes, settings: LogSettings, recovered: Recovered
