@@ -3,7 +3,7 @@
 The actors of a node share one disk, one clock and one random generator. A node does no input or
 output itself (sans-IO). The surrounding code calls one of the inputs (`start`, `deliver`, `advance`, `synced`,
 `job_done`, `tell`, `peer_gone`, `peer_back`). It then takes the effects with `flush()`, and asks for the next
-`deadline`.
+`deadline`. Inputs that arrive together form a turn, after which it calls `end_turn` and takes the effects again.
 
 The order of effects is guaranteed: a message that was sent with `after=generation` leaves the node only when this
 generation is durable. If the node fails before, the message is lost. Messages between actors of the same node are
@@ -144,6 +144,7 @@ class Node:
         # unchanged.
         self.ran: set[str] = set()
         self._contexts = {name: _Context(self, name) for name in actors}
+        self._turn_enders = [name for name, actor in actors.items() if type(actor).on_turn_end is not Actor.on_turn_end]
         self._lives: dict[str, Incarnation] = {}  # by endpoint and by route: the incarnation in the last message
         self._heap: list[_TimerEntry] = []
         self._sequence = 0
@@ -259,6 +260,14 @@ class Node:
         self.ran.add(name)
         self.actors[name].on_job(JobDone(job_id, job, result, error), self._contexts[name])
         self._drain()
+
+    def end_turn(self) -> None:
+        """Tell the actors that no more inputs follow at this moment."""
+        for name in self._turn_enders:
+            self.actors[name].on_turn_end(self._contexts[name])
+        if self._local:
+            self._drain()
+            self.end_turn()
 
     # --- Outputs ---
 

@@ -6,6 +6,7 @@ turn it
 - gives the node a few messages: at most 64, and for at most 5 ms
 - lets expired timers fire
 - carries out the effects of each input immediately: it sends messages and starts jobs
+- tells the node that the turn is over, so that a leader answers each follower once for all messages of the turn
 - at the end looks at the sockets again, starts a flush if there are unflushed writes, and sets one alarm for the next
   timer.
 
@@ -37,6 +38,7 @@ from enum import Enum
 from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
+from math import inf
 from time import perf_counter
 from typing import NamedTuple, Protocol, cast
 
@@ -181,7 +183,7 @@ class NodeLoop:
         listener: ClientListener | None = None,
         on_start: Callable[[NodeLoop], None] = _nothing,
         on_event: Callable[[Address, Event], None] = _nothing,
-        on_turn: Callable[[NodeLoop], None] = _nothing,
+        on_turn: Callable[[NodeLoop], None] | None = None,
         on_slow: Callable[[str, float], None] = _nothing,
         on_stop: Callable[[Ended], None] = _nothing,
         on_another_version: Callable[[str, AnotherVersion], None] | None = None,
@@ -222,7 +224,7 @@ class NodeLoop:
         self._elsewhere: BackgroundWork | None = None
         self._scheduled = False
         self._alarm: asyncio.TimerHandle | None = None
-        self._alarm_at: Millis | None = None
+        self._alarm_at = inf
 
     # --- Any thread may call these ---
 
@@ -350,54 +352,55 @@ class NodeLoop:
 
     def _turn(self) -> None:
         self._scheduled = False
-        node, sockets = self._node, self._sockets
-        if node is None or sockets is None or self.ended is not None:
+        node, sockets, ended = self._node, self._sockets, self.ended
+        if node is None or sockets is None or ended:
             return
         began = at = perf_counter()
         listener = self._listener
         for _ in range(TURN_MESSAGES):
+            idle = True
             if self._told:
                 actor, message = self._told.popleft()
                 node.tell(actor, message, *now_and_wall())
-                self._carry_out(node)
-                at = self._timed(at, message)
-            elif not sockets.pending and (listener is None or not listener.pending) and not sockets.settle():
+                at, idle = self._handled(node, at, message), False
+            if listener is not None and listener.pending and not self.ended:
+                at, idle = self._handled(node, at, listener.step(node, *now_and_wall())), False
+            if (sockets.readable or (idle and sockets.touched and sockets.settle())) and not self.ended:
+                idle = False
+                if received := sockets.receive():
+                    envelope, origin = received
+                    now, wall = now_and_wall()
+                    node.deliver(envelope, origin, now, wall)
+                    at = self._handled(node, at, envelope.body)
+            if idle or self.ended or at - began > TURN_SECONDS:
                 break
-            if listener is not None and listener.pending and not self._ending():
-                what = listener.step(node, *now_and_wall())
-                self._carry_out(node)
-                at = self._timed(at, what)
-            if sockets.pending and not self._ending():
-                received = sockets.receive()
-                if received is not None:
-                    node.deliver(received.envelope, received.origin, *now_and_wall())
-                    self._carry_out(node)
-                    at = self._timed(at, received.envelope.body)
-            if self._ending() or at - began > TURN_SECONDS:
-                break
-        self._advance(node)
-        self._settle(node, sockets)
-
-    def _advance(self, node: Node) -> None:
         deadline = node.deadline
-        now, wall = now_and_wall()
-        if deadline is not None and deadline <= now and self.ended is None:
-            began = perf_counter()
-            node.advance(now, wall)
-            self._carry_out(node)
-            self._timed(began, "timers")
+        if deadline is not None and not self.ended:
+            now, wall = now_and_wall()
+            if deadline <= now:
+                node.advance(now, wall)
+                at = self._handled(node, at, "timers")
+        self._settle(node, sockets, at)
 
-    def _settle(self, node: Node, sockets: Sockets) -> None:
-        """Finish a turn: call `on_turn`, check the sockets again, start a flush, and set the alarm."""
-        if self.ended is None:
+    def _settle(self, node: Node, sockets: Sockets, at: float) -> None:
+        """Finish a turn: tell the node and `on_turn`, check the sockets again, start a flush, and set the alarm."""
+        node.end_turn()
+        if node.has_effects:
+            self._handled(node, at, "the end of a turn")
+        if self._on_turn is not None and self.ended is None:
             self._on_turn(self)
-        if self._listener is not None:
-            self._listener.turned()
-        if sockets.settle() or self._told or (self._listener is not None and self._listener.pending):
+        listener = self._listener
+        if listener is not None:
+            listener.turned()
+        if sockets.touched:
+            sockets.settle()
+        if sockets.readable or self._told or (listener is not None and listener.pending):
             self.ready()
         if self._elsewhere is not None:
             self._elsewhere.flush()
-        self._set_alarm(node)
+        deadline = node.deadline
+        if deadline is not None and deadline < self._alarm_at:
+            self._set_alarm(deadline)
 
     def _carry_out(self, node: Node) -> None:
         effects = node.flush()
@@ -424,11 +427,12 @@ class NodeLoop:
             return
         began = perf_counter()
         give(*now_and_wall())
-        self._carry_out(node)
-        self._timed(began, what)
-        self._settle(node, sockets)
+        self._settle(node, sockets, self._handled(node, began, what))
 
-    def _timed(self, began: float, what: object) -> float:
+    def _handled(self, node: Node, began: float, what: object) -> float:
+        """Carry out the effects of an input, and report it if it was slow. Return the time."""
+        if node.has_effects:
+            self._carry_out(node)
         now = perf_counter()
         if now - began > SLOW_SECONDS:
             self._on_slow(what if isinstance(what, str) else type(what).__name__, now - began)
@@ -436,16 +440,13 @@ class NodeLoop:
 
     # --- Timers ---
 
-    def _set_alarm(self, node: Node) -> None:
+    def _set_alarm(self, deadline: Millis) -> None:
         """Set one alarm for the next timer. The alarm is never late. It may be early: if a timer is cancelled, the old
         alarm stays.
         """
-        deadline = node.deadline
-        if deadline is None or self._loop is None or self.ended is not None:
+        if self._loop is None or self.ended is not None:
             return
         if self._alarm is not None:
-            if self._alarm_at is not None and self._alarm_at <= deadline:
-                return
             self._alarm.cancel()
         self._alarm_at = deadline
         # Round up: uvloop counts whole milliseconds, and an alarm that is early would be set again and again.
@@ -453,7 +454,7 @@ class NodeLoop:
         self._alarm = self._loop.call_later(max(0.0, delay), self._ring)
 
     def _ring(self) -> None:
-        self._alarm = None
+        self._alarm, self._alarm_at = None, inf
         self._turn()
 
     # --- Results of other threads ---
@@ -525,9 +526,6 @@ class NodeLoop:
             self._elsewhere.flush()
         if self._elsewhere is None or not self._elsewhere.flushing:
             self._over.set_result(None)
-
-    def _ending(self) -> bool:
-        return self.ended is not None
 
     def _escaped(self, loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
         """End the loop after an exception in a callback, because the state of the node or its disk may be wrong."""

@@ -24,7 +24,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 import msgspec
 import zmq
@@ -47,11 +47,8 @@ SWEEP_SECONDS = 10.0
 """Seconds between two searches for idle connections."""
 
 
-class Received(NamedTuple):
-    """A message for the node, and its origin."""
-
-    envelope: Envelope
-    origin: str
+Received = tuple[Envelope, str]
+"""A message for the node, and its origin."""
 
 
 class Listener(Protocol):
@@ -132,8 +129,8 @@ class Sockets:
         self._subscriber: _Line | None = None  # opened with the first subscription
         self._subscribed: set[str] = set()
         self._peers: dict[str, _Line] = {}
-        self._ready: deque[_Line] = deque()
-        self._touched: list[_Line] = []
+        self.readable: deque[_Line] = deque()  # call `receive` while there are any
+        self.touched: list[_Line] = []  # call `settle` if there are any
         self._watcher = FailureDetector(loop, self._context, listener.peer_disconnected, listener.peer_back)
         self._expiry: asyncio.TimerHandle | None = None
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep)
@@ -220,16 +217,11 @@ class Sockets:
 
     # --- Receiving ---
 
-    @property
-    def pending(self) -> bool:
-        """Whether `receive` may return a message."""
-        return bool(self._ready)
-
     def receive(self) -> Received | None:
         """Return the next message. The sockets take turns. Returns None if a message was refused, or if there is none.
         Call `settle` afterwards.
         """
-        line = self._ready.popleft()
+        line = self.readable.popleft()
         line.queued = False
         self._touch(line)
         refused = line.inbox.refused
@@ -251,22 +243,22 @@ class Sockets:
         if line.peer is not None:
             line.peer.used = self._loop.time()
             self.counters.received += 1
-            return Received(envelope, line.peer.endpoint)
+            return (envelope, line.peer.endpoint)
         assert label is not None, "only a DEALER's messages have no label"
         if line is self._subscriber:
             return self._broadcast(label.bytes, envelope)
         assert self._routes is not None, "a ROUTER's message"
         self.counters.received += 1
-        return Received(envelope, self._routes.origin(label))
+        return (envelope, self._routes.origin(label))
 
     def settle(self) -> bool:
         """Check all sockets that were used since the last call. Return whether there may be messages to `receive`."""
-        while self._touched:
-            touched, self._touched = self._touched, []
+        while self.touched:
+            touched, self.touched = self.touched, []
             for line in touched:
                 line.touched = False
                 self._look(line)
-        return bool(self._ready)
+        return bool(self.readable)
 
     # --- Closing ---
 
@@ -293,8 +285,8 @@ class Sockets:
             self._subscriber.socket.close(0)
         for line in list(self._peers.values()):
             self._forget(line, linger_ms)
-        self._ready.clear()
-        self._touched.clear()
+        self.readable.clear()
+        self.touched.clear()
         self._context.term()
 
     # --- Internal ---
@@ -309,14 +301,14 @@ class Sockets:
     def _woken(self, line: _Line) -> None:
         if not self._closed and not line.socket.closed:
             self._look(line)  # this resets the descriptor, which would otherwise wake the loop for an empty turn
-            if self._ready or self._touched:
+            if self.readable or self.touched:
                 self._listener.ready()
 
     def _look(self, line: _Line) -> None:
         events = events_of(line.socket)
         if events & READABLE and not line.queued:
             line.queued = True
-            self._ready.append(line)
+            self.readable.append(line)
         if events & WRITABLE and line.peer is not None and line.peer.waiting:
             line.peer.flush()
             self._touch(line)
@@ -324,7 +316,7 @@ class Sockets:
     def _touch(self, line: _Line) -> None:
         if not line.touched:
             line.touched = True
-            self._touched.append(line)
+            self.touched.append(line)
 
     def _reply(self, to: str, frames: Sequence[Buffer], size: int) -> None:
         if self._routes is None or self._router is None:
@@ -373,7 +365,7 @@ class Sockets:
             self.counters.foreign += 1
             return None
         self.counters.broadcasts += 1
-        return Received(msgspec.structs.replace(envelope, to=actor), origin)
+        return (msgspec.structs.replace(envelope, to=actor), origin)
 
     def _line_to(self, endpoint: str) -> _Line | None:
         """Return the connection to an endpoint. Open it if necessary. Return None if the endpoint is invalid."""
@@ -404,9 +396,9 @@ class Sockets:
         self._loop.remove_reader(line.descriptor)
         self._watcher.unwatch(line.peer)
         if line.queued:
-            self._ready.remove(line)
+            self.readable.remove(line)
         if line.touched:
-            self._touched.remove(line)
+            self.touched.remove(line)
         del self._peers[line.peer.endpoint]
         line.peer.close(linger_ms)
 

@@ -256,11 +256,18 @@ class Broker(Actor):
         self._dispatch_timer(timer, ctx)
         self._flush_replies(ctx)
 
+    def on_turn_end(self, ctx: Context) -> None:
+        sessions = self.followers.sessions
+        while sessions.news:  # a log that cannot be read causes more answers, also to clients
+            sessions.flush_replies(ctx)
+            self._flush_replies(ctx)
+
     def _flush_replies(self, ctx: Context) -> None:
-        """Send the answers that have become possible while one input was handled, combined per request."""
-        self.followers.sessions.flush_replies(ctx)
-        self.writes.acks.flush_replies(ctx)
-        self.reads.flush_replies(ctx)
+        """Send clients the answers that have become possible while one input was handled, combined per request."""
+        if self.writes.acks.leaving:
+            self.writes.acks.flush_replies(ctx)
+        if self.reads.news:
+            self.reads.flush_replies(ctx)
 
     def _dispatch(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
@@ -466,6 +473,7 @@ class Broker(Actor):
             self._take_role(partition, ctx)
         if self._pending:
             ctx.set_timer(RolesTimer(), 1)  # not 0, which would fire before other messages are handled
+        self.followers.sessions.flush_replies(ctx)  # followers hear of a new role without delay
         self._flush_replies(ctx)
         self.fetchers.poll(self.broker_epoch, ctx)
         self.in_sync.consider(partitions, ctx)

@@ -33,7 +33,7 @@ class ProducePurgatory:
         self._acks: dict[Partition, deque[_DelayedProduce]] = {}
         self._count = 0
         # Completed acknowledgements by sender and request.
-        self._leaving: dict[tuple[Address, int], list[ProducedBatch]] = {}
+        self.leaving: dict[tuple[Address, int], list[ProducedBatch]] = {}
 
     def __len__(self) -> int:
         """The number of waiting acknowledgements."""
@@ -93,11 +93,10 @@ class ProducePurgatory:
 
     def flush_replies(self, ctx: Context) -> None:
         """Send the completed acknowledgements."""
-        if self._leaving:
-            leaving, self._leaving = self._leaving, {}
-            for (sender, request), batches in leaving.items():
-                ctx.send(sender, Produced(request, batches))
+        leaving, self.leaving = self.leaving, {}
+        for (sender, request), batches in leaving.items():
+            ctx.send(sender, Produced(request, batches))
 
     def _leave(self, ack: _DelayedProduce, batch: ProducedBatch) -> None:
         self._count -= 1
-        self._leaving.setdefault((ack.sender, ack.request), []).append(batch)
+        self.leaving.setdefault((ack.sender, ack.request), []).append(batch)

@@ -81,7 +81,7 @@ class Reads:
         self._failed = failed
         self._delayed: OrderedDict[int, _DelayedRead] = OrderedDict()
         self._waiting: dict[Partition, dict[int, None]] = {}
-        self._news: dict[int, None] = {}  # delayed reads for which records were committed
+        self.news: dict[int, None] = {}  # delayed reads for which records were committed
         self._number = 0
 
     def consume(self, sender: Address, request: Consume, ctx: Context) -> None:
@@ -98,13 +98,11 @@ class Reads:
         """Records of a partition were committed, or its role has changed. `flush_replies` then answers the waiting
         reads.
         """
-        self._news.update(self._waiting.get(partition, {}))
+        self.news.update(self._waiting.get(partition, {}))
 
     def flush_replies(self, ctx: Context) -> None:
         """Answer the delayed reads that have enough records now."""
-        if not self._news:
-            return
-        news, self._news = self._news, {}
+        news, self.news = self.news, {}
         for number in news:
             delayed = self._delayed.get(number)
             if delayed is not None and self._answer(delayed.sender, delayed.request, ctx):

@@ -1,10 +1,9 @@
 """The fetch sessions of a leader with its followers: delayed requests, and answers of limited size.
 
-A session remembers the last request of a follower for each partition. The leader answers a request at once if it has
-records, an error or a divergence for the follower; otherwise it delays the request. Changes that occur while the leader
-handles one message are sent at its end (`flush_replies`). So after a `Produce` for many partitions, each follower gets
-one answer with all of them, and not one round trip per partition. A new high watermark alone is sent with the next
-records, or after 100 ms at the latest.
+A session remembers the last request of a follower for each partition. The leader answers a request if it has records,
+an error or a divergence for the follower; otherwise it delays the request. It answers at the end of the node's turn
+(`flush_replies`). So each follower gets one answer for all `Produce` requests that arrived together, and not one round
+trip per partition. A new high watermark alone is sent with the next records, or after 100 ms at the latest.
 
 After an error or a divergence, the partition leaves the session until the follower lists it again. After records, the
 follower gets no more records of the partition until it lists it again. It may have sent another request before it
@@ -55,6 +54,8 @@ class FetchSession:
         self.given: dict[Partition, None] = {}
         self.stale: dict[Partition, None] = {}  # partitions whose high watermark is outdated at the follower
         self.delayed: tuple[Address, Fetch] | None = None
+        self.timed = False  # the timer of the delayed request is set
+        self.stale_since = 0  # when the first of the outdated high watermarks moved
 
 
 Answerer = Callable[[FetchPartition, int, Context], FetchedPartition | None]
@@ -67,7 +68,7 @@ class FetchSessions:
     def __init__(self, answerer: Answerer) -> None:
         self._answerer = answerer
         self._sessions: dict[int, FetchSession] = {}
-        self._news: dict[int, None] = {}  # followers whose waiting request can be answered now
+        self.news: dict[int, None] = {}  # followers with a new request, or with news for their waiting one
         self._hw_timer = False
 
     def request(self, sender: Address, fetch: Fetch, ctx: Context) -> FetchSession | None:
@@ -91,7 +92,8 @@ class FetchSessions:
             self._answer(fetch.replica, session, ctx, anyway=True)
         session.sequence = fetch.sequence + 1
         session.last_id = fetch.id
-        session.delayed = (sender, fetch)
+        session.delayed, session.timed = (sender, fetch), False
+        self.news[fetch.replica] = None
         for partition in fetch.forgotten:
             session.wanted.pop(partition, None)
             session.ready.pop(partition, None)
@@ -103,29 +105,31 @@ class FetchSessions:
             session.given.pop(part.partition, None)
         return session
 
-    def delay(self, replica: int, ctx: Context) -> None:
-        """Answer the request that was just handled, or delay it."""
-        session = self._sessions[replica]
-        self._answer(replica, session, ctx)
-        if session.delayed is not None:
-            ctx.set_timer(FetchSessionTimer(replica), max(0, min(session.delayed[1].max_wait_ms, 1000)))
+    def caught_up(self, session: FetchSession, wanted: FetchPartition, hw: int, ctx: Context) -> None:
+        """The new request shows that the follower has all records of a partition, so its log need not be read."""
+        session.ready.pop(wanted.partition, None)
+        if wanted.hw < hw:
+            self._send_hw_later(session, wanted.partition, ctx)
 
     def appended(self, partition: Partition) -> None:
         """A partition has new records or another role. `flush_replies` then answers the waiting followers."""
         for replica, session in self._sessions.items():
             if partition in session.wanted:
                 session.ready[partition] = None
-                self._news[replica] = None
+                self.news[replica] = None
 
     def flush_replies(self, ctx: Context) -> None:
         """Answer the waiting requests of followers for which something has changed since the last call."""
-        if not self._news:
-            return
-        news, self._news = self._news, {}
+        news, self.news = self.news, {}
         for replica in news:
             session = self._sessions.get(replica)
-            if session is not None and session.delayed is not None:
-                self._answer(replica, session, ctx)
+            if session is None or session.delayed is None:
+                continue
+            if session.ready and self._answer(replica, session, ctx):
+                continue
+            if not session.timed:
+                session.timed = True
+                ctx.set_timer(FetchSessionTimer(replica), min(session.delayed[1].max_wait_ms, 1000))
 
     def hw_moved(self, partition: Partition, ctx: Context) -> None:
         """The high watermark has moved. It is sent with the next records, or a little later."""
@@ -134,17 +138,28 @@ class FetchSessions:
                 self._send_hw_later(session, partition, ctx)
 
     def _send_hw_later(self, session: FetchSession, partition: Partition, ctx: Context) -> None:
+        if not session.stale:
+            session.stale_since = ctx.now
         session.stale[partition] = None
         if not self._hw_timer:
             self._hw_timer = True
             ctx.set_timer(HighWatermarkTimer(), HIGH_WATERMARK_DELAY_MS)
 
     def on_hw_timer(self, ctx: Context) -> None:
-        """Send the new high watermarks now."""
+        """Send the high watermarks that have waited long enough. Under steady writes, records take them along first."""
         self._hw_timer = False
+        waits = []
         for replica, session in self._sessions.items():
-            if session.delayed is not None and session.stale:
+            if not session.stale:
+                continue
+            wait = session.stale_since + HIGH_WATERMARK_DELAY_MS - ctx.now
+            if wait > 0:
+                waits.append(wait)
+            elif session.delayed is not None:
                 self._answer(replica, session, ctx, anyway=True)
+        if waits:
+            self._hw_timer = True
+            ctx.set_timer(HighWatermarkTimer(), min(waits))
 
     def on_timer(self, replica: int, ctx: Context) -> None:
         """Answer a request that has waited long enough, even if nothing has changed."""
@@ -156,7 +171,8 @@ class FetchSessions:
         """Remove the session of a follower that has failed or restarted."""
         self._sessions.pop(replica, None)
 
-    def _answer(self, replica: int, session: FetchSession, ctx: Context, *, anyway: bool = False) -> None:
+    def _answer(self, replica: int, session: FetchSession, ctx: Context, *, anyway: bool = False) -> bool:
+        """Answer the delayed request if there is something to report, or `anyway`. Return whether it is answered."""
         assert session.delayed is not None
         sender, fetch = session.delayed
         parts: list[FetchedPartition] = []
@@ -181,11 +197,11 @@ class FetchSessions:
                 del session.wanted[partition]
             if part.records is not None:
                 session.given[partition] = None
-                left -= len(part.records)
+                left -= len(part.records.data)
                 if left <= 0:
                     break
         if not parts and not anyway:
-            return
+            return False
         for partition in list(session.stale):
             wanted = session.wanted.get(partition)
             part = None if wanted is None else self._answerer(msgspec.structs.replace(wanted, hw=-1), 0, ctx)
@@ -193,5 +209,7 @@ class FetchSessions:
                 parts.append(part)
         session.stale = {}
         session.delayed = None
-        ctx.cancel_timer(FetchSessionTimer(replica))
-        ctx.send(sender, Fetched(fetch.id, ErrorCode.NONE, session.id, fetch.sequence, parts))
+        if session.timed:
+            ctx.cancel_timer(FetchSessionTimer(replica))
+        ctx.send(sender, Fetched(fetch.id, _NONE, session.id, fetch.sequence, parts))
+        return True

@@ -44,7 +44,7 @@ class FollowerFetches:
         self.sessions = FetchSessions(self._answer)
 
     def on_fetch(self, sender: Address, fetch: Fetch, ctx: Context) -> None:
-        """Record the follower's progress, then answer or delay the request."""
+        """Record the follower's progress. The sessions answer or delay the request at the end of the turn."""
         follower = self._metadata.image.brokers.get(fetch.replica)
         error = ErrorCode.NONE
         if follower is None or fetch.broker_epoch > follower.epoch:
@@ -54,7 +54,8 @@ class FollowerFetches:
         if error is not ErrorCode.NONE:
             ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))
             return
-        if self.sessions.request(sender, fetch, ctx) is None:
+        session = self.sessions.request(sender, fetch, ctx)
+        if session is None:
             return
         for wanted in fetch.wanted:
             replica = self._replicas.get(wanted.partition)
@@ -65,11 +66,12 @@ class FollowerFetches:
                 continue
             try:
                 if leading.check(wanted) is None:
+                    if wanted.offset == replica.log.chain.end and not replica.damaged:
+                        self.sessions.caught_up(session, wanted, replica.hw, ctx)
                     moved = leading.fetched(fetch.replica, fetch.broker_epoch, wanted, ctx.now)
                     self._progressed(replica, leading, fetch.replica, moved, ctx)
             except PARTITION_ERRORS as failure:
                 self._failed(wanted.partition, failure, ctx)
-        self.sessions.delay(fetch.replica, ctx)
 
     def on_synced(self, message: Synced, ctx: Context) -> None:
         """Handle a `Synced` message: more of a follower's log is durable, so the high watermark may move."""

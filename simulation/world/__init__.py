@@ -261,6 +261,7 @@ class World:
         node.ran.clear()
         try:
             action()
+            self._end_turn_soon(host, node)
         except self.lets_die as error:
             self._died(host, error)
             return
@@ -287,6 +288,23 @@ class World:
             host.stopped = effects.stop
             self._note(f"stop {host.name} {effects.stop}")
             self.crash(host.name)
+
+    def _end_turn_soon(self, host: Host, node: Node) -> None:
+        """As in a process, all inputs that already wait belong to this turn."""
+        if not host.backlog:
+            node.end_turn()
+        elif host.turn_of is not node:
+            host.turn_of = node
+            host.backlog.append((host.life, lambda: self._end_turn(host, node)))
+
+    def _end_turn(self, host: Host, node: Node) -> None:
+        def end() -> None:
+            node.ran.update(node.actors)
+            node.end_turn()
+
+        self._input(host, end)
+        host.turn_of = None
+        host.busy_until = self.now  # the inputs have paid for their answers
 
     def _died(self, host: Host, error: BaseException) -> None:
         host.stopped = str(error)

@@ -74,6 +74,7 @@ class Host:
         self.busy_until: Micros = 0
         # waiting inputs, each with the value of `life` that it belongs to
         self.backlog: deque[tuple[int, Callable[[], None]]] = deque()
+        self.turn_of: Node | None = None  # the node whose end of turn waits in the backlog
         self.draining = False  # the next waiting input is already scheduled
 
     def ready_at(self, now: Micros) -> Micros:

@@ -256,6 +256,7 @@ class ScriptWorld:
         node = machine.node
         if node is None:
             return
+        node.end_turn()
         effects = node.flush()
         self.told += [(machine.name, event) for _, event in effects.events]
         for to, envelope in effects.outgoing:

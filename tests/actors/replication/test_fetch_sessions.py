@@ -61,7 +61,7 @@ class Desk:
         fetch = Fetch(number, 2, epoch, "d", session, sequence, 250, parts, list(forgotten))
         taken = self.sessions.request(ROUTE, fetch, self.ctx) is not None
         if taken:
-            self.sessions.delay(2, self.ctx)
+            self.sessions.flush_replies(self.ctx)
         return taken
 
     def answers(self) -> list[Fetched]:
@@ -163,6 +163,7 @@ def test_a_high_watermark_alone_waits_for_records_to_ride_on() -> None:
     assert desk.answers() == []
     assert desk.ctx.timers[HighWatermarkTimer()] == desk.ctx.now + 100
     desk.books.news[P0] = good(P0)
+    desk.ctx._now += 100
     desk.sessions.on_hw_timer(desk.ctx)
     [answer] = desk.answers()
     assert [part.partition for part in answer.partitions] == [P0]
@@ -360,7 +361,7 @@ class Pair:
         for wanted in message.wanted:
             if self.leading.check(wanted) is None:
                 self.leading.fetched(2, 5, wanted, self.leader_ctx.now)
-        self.sessions.delay(2, self.leader_ctx)
+        self.sessions.flush_replies(self.leader_ctx)
 
     def _to_follower(self, message: Message) -> None:
         assert isinstance(message, Fetched)

@@ -23,8 +23,8 @@ def test_a_write_costs_one_round_trip_for_each_follower(durability):
     cluster = Counting(durability).begin()
     cluster.produced()
     cluster.messages.clear()
-    timers = cluster.produced(50) // HIGH_WATERMARK_DELAY_MS + 1
-    assert 2 * 50 <= cluster.messages["Fetch"] + cluster.messages["Synced"] <= 2 * (50 + timers)
+    assert cluster.produced(50) > HIGH_WATERMARK_DELAY_MS
+    assert 2 * 50 <= cluster.messages["Fetch"] + cluster.messages["Synced"] <= 2 * 51
 
 
 @pytest.mark.parametrize("durability", ["os", "fsync"])
