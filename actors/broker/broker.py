@@ -23,11 +23,13 @@ from ISR and ELR, the broker sets the log aside and copies it again from the lea
 from __future__ import annotations
 
 from functools import partial
+from typing import Final
 
 import msgspec
 
 from ...storage.checkpoint import read_clean_shutdown, remove_clean_shutdown
 from ...storage.disk import Generation, StorageError
+from ...storage.forwarding import forwarded
 from ...storage.log import CorruptLog
 from .. import broker_events as events
 from ..errors import ErrorCode
@@ -214,20 +216,10 @@ class Broker(Actor):
 
     # --- State for other parts of the node ---
 
-    @property
-    def image(self) -> MetadataImage:
-        """The committed metadata as this broker has applied it."""
-        return self.metadata.image
-
-    @property
-    def replicas(self) -> dict[Partition, Replica]:
-        """The open replicas by partition."""
-        return self.logs.open
-
-    @property
-    def broker_epoch(self) -> int:
-        """The metadata offset of this process's registration; -1 before it."""
-        return self.lifecycle.broker_epoch
+    image: Final[MetadataImage] = forwarded("metadata.image")  # the committed metadata as this broker has applied it
+    replicas: Final[dict[Partition, Replica]] = forwarded("logs.open")
+    # The metadata offset of this process's registration; -1 before it.
+    broker_epoch: Final[int] = forwarded("lifecycle.broker_epoch")
 
     @property
     def serving(self) -> bool:

@@ -34,6 +34,13 @@ class RefusedBatches(Generic[Place]):
     def __len__(self) -> int:
         return len(self._first)
 
+    def knows(self, place: Place, data: Buffer) -> bool:
+        """Whether a refused batch of this batch's producer is remembered. Raises InvalidBatch."""
+        if not self._first:
+            return False
+        header = parse_header(data)
+        return (place, header.producer_id, header.producer_epoch) in self._first
+
     def refused(self, place: Place, data: Buffer, now: Millis) -> None:
         """Remember a refused batch, which the producer will probably repeat."""
         try:

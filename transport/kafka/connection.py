@@ -230,6 +230,8 @@ class Connection(asyncio.BufferedProtocol):
 
     def more(self) -> None:
         """Check after a change whether the next request may begin, and whether to continue reading from the client."""
+        if not self.frames and not self._paused:
+            return
         if not self.waiting and self.may_begin():
             self.waiting = True
             self._listener.has_request(self)
@@ -270,6 +272,13 @@ class Connection(asyncio.BufferedProtocol):
         if self.closing:
             return
         self.active = self._listener.now
+        if len(parts) == 1 and type(only := parts[0]) is bytes and len(only) <= LARGE and not self.blocked:
+            assert self.transport is not None, "it is not closing"
+            self.transport.write(only)  # an acknowledgement, as a rule
+            if self._full:
+                self._push()  # counts the unread bytes
+            self.more()
+            return
         small: list[Buffer] = []
         for part in parts:
             if not isinstance(part, StoredRecords) and len(part) <= LARGE:

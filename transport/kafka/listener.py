@@ -31,7 +31,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from ...actors.broker.refused_batches import RefusedBatches
-from ...actors.kernel import Address, Incarnation, Message, Millis, actor_of
+from ...actors.kernel import Incarnation, Message, Millis
 from ...actors.messages import VERSION, Envelope
 from ...actors.messages.partial_reads import CheckRecords
 from ...actors.node import Node
@@ -46,6 +46,7 @@ from .limits import READ_AT_ONCE, SCRATCH, SILENT_S, SPARING, WRITE_AHEAD, Limit
 from .metadata_view import MetadataView
 from .refusal_log import RefusalLog
 from .request_context import BROKER, Rejected, RequestContext, Unfinished
+from .short_produce import ShortProduce, short_produce
 from .supported_apis import handler_of
 from .wire import Malformed
 
@@ -74,14 +75,6 @@ class _Watch(NamedTuple):
     deadline: asyncio.TimerHandle
 
 
-class _PendingMessage(NamedTuple):
-    """A message from a request to an actor."""
-
-    context: RequestContext
-    actor: str
-    message: Message
-
-
 class KafkaListener:
     """The listener for Kafka clients. `address` is "HOST:PORT". After `bind` it has the real port."""
 
@@ -102,6 +95,7 @@ class KafkaListener:
         self.limits = limits
         self.interceptor: Interceptor | None = None  # None: the cluster does not allow faults
         self.counted = ListenerCounters()
+        self.pending = False  # whether `step` has something to do
         self.now = 0.0  # the time on the loop's clock at the start of this turn
         # Refused batches for topics that this broker does not know yet.
         self.refused = RefusedBatches[tuple[str, int]]()
@@ -121,7 +115,7 @@ class KafkaListener:
         self._routes_gone: deque[str] = deque()
         self._requests: deque[Connection] = deque()  # connections whose next request may begin
         self._answers: deque[tuple[RequestContext, object]] = deque()
-        self._said: deque[_PendingMessage] = deque()
+        self._said: deque[tuple[RequestContext, str, Message]] = deque()  # messages from requests to actors
         self._suspect: deque[CheckRecords] = deque()  # records that could not be read and that the broker must check
         self._watching: dict[RequestContext, _Watch] = {}
         self._replying: dict[Connection, None] = {}
@@ -155,25 +149,22 @@ class KafkaListener:
         self._listener = listener
         self._server = await loop.create_server(self._accept, sock=listener, backlog=AT_ONCE, start_serving=False)
 
-    @property
-    def pending(self) -> bool:
-        """Whether `step` has something to do."""
-        return bool(self._said or self._answers or self._requests or self._routes_gone or self._suspect)
-
     def turned(self) -> None:
         """Send the responses of this turn, and accept clients as soon as the broker serves. Call this after each
         turn.
         """
         assert self._loop is not None, "it is bound"
         self.now = self._loop.time()
-        self._flush()
+        if self._replying:
+            self._flush()
         self.departed.notice(self.now)
         if not self._open and self._server is not None and self.view.serving:
             self._open = True
             self._opening = self._loop.create_task(self._let_in(self._server))
             self._sweeping = self._loop.call_later(self.limits.sweep_ms / 1000, self._sweep)
-        for context in [context for context, watch in self._watching.items() if watch.true()]:
-            self._seen(context)
+        if self._watching:
+            for context in [context for context, watch in self._watching.items() if watch.true()]:
+                self._seen(context)
 
     async def _let_in(self, server: asyncio.Server) -> None:
         await server.start_serving()
@@ -187,6 +178,11 @@ class KafkaListener:
         """
         assert self._loop is not None, "it is bound"
         self.now = self._loop.time()
+        what = self._step(node, now, wall)
+        self.pending = bool(self._said or self._answers or self._requests or self._routes_gone or self._suspect)
+        return what
+
+    def _step(self, node: Node, now: Millis, wall: Millis) -> str:
         if self._routes_gone:
             node.route_gone(self._routes_gone.popleft(), now, wall)
             return "the end of a connection"
@@ -215,10 +211,13 @@ class KafkaListener:
         connection = self._connections.get(to)
         if connection is None:
             return
-        number = int(actor_of(Address(envelope.to)))
+        number = int(envelope.to)
         for context in connection.exchanges:
             if context.number == number:
-                self.answered(context, envelope.body)
+                if type(context) is ShortProduce:
+                    self._resume(context, envelope.body)
+                else:
+                    self.answered(context, envelope.body)
                 return
 
     def peer_dropped(self, endpoint: str) -> None:
@@ -235,6 +234,7 @@ class KafkaListener:
     def answered(self, context: RequestContext, answer: object) -> None:
         """Queue an answer for a waiting request."""
         self._answers.append((context, answer))
+        self.pending = True
 
     async def drain(self, seconds: float) -> None:
         """Stop accepting clients, and wait a moment until the last responses have left. Used in a graceful shutdown."""
@@ -296,6 +296,7 @@ class KafkaListener:
         if self._connections.pop(connection.route, None) is None:
             return
         self._routes_gone.append(connection.route)
+        self.pending = True
         self._ready()
         if not self._connections:
             self._emptied.set()
@@ -318,6 +319,7 @@ class KafkaListener:
     def has_request(self, connection: Connection) -> None:
         """Note that the next request of this connection may begin."""
         self._requests.append(connection)
+        self.pending = True
         self._ready()
 
     def blocked(self, connection: Connection, size: int) -> None:
@@ -344,6 +346,7 @@ class KafkaListener:
         self._cut(connection, "unreadable", why)
         connection.close(abort=True)  # also if the connection was going to close after its last response
         self._suspect.append(CheckRecords(records.log, records.offset))
+        self.pending = True
         self._ready()
 
     @property
@@ -366,7 +369,8 @@ class KafkaListener:
 
     def said(self, context: RequestContext, actor: str, message: Message) -> None:
         """Queue a message from a request to an actor. One of the next steps delivers it."""
-        self._said.append(_PendingMessage(context, actor, message))
+        self._said.append((context, actor, message))
+        self.pending = True
 
     def watch(self, context: RequestContext, true: Callable[[], bool], timeout_ms: int) -> None:
         """Wake a request when the condition `true` holds for the metadata, or after the timeout."""
@@ -387,6 +391,13 @@ class KafkaListener:
         frame = connection.next_frame()
         self.counted.requests += 1
         self._number += 1
+        if self.interceptor is None and (short := short_produce(self, connection.route, self._number, frame)):
+            connection.exchanges.append(short)
+            self._said.append((short, BROKER, short.message))
+            if self.starved:
+                self._unstarve()
+            connection.more()
+            return "Produce"
         try:
             header, reader = read_header(frame)
             run = handler_of(header)
@@ -414,7 +425,7 @@ class KafkaListener:
 
     def _resume(self, context: RequestContext, answer: object) -> None:
         connection = self._connections.get(context.route)
-        if connection is None or context.done or context.coroutine is None:
+        if connection is None or context.done:
             return  # the connection is closed or the request has ended
         try:
             response = context.go_on(answer)
@@ -456,10 +467,9 @@ class KafkaListener:
         self._replying[connection] = None
 
     def _flush(self) -> None:
-        if self._replying:
-            replying, self._replying = self._replying, {}
-            for connection in replying:
-                connection.flush()
+        replying, self._replying = self._replying, {}
+        for connection in replying:
+            connection.flush()
 
     # --- Periodic checks ---
 

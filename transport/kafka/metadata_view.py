@@ -17,6 +17,7 @@ from ...actors.messages import Partition, TopicId
 from ...actors.metadata.image import MetadataImage
 from ...actors.metadata.state import BrokerState, PartitionState, TopicState
 from ...actors.replication.replica import Replica
+from ...storage.forwarding import forwarded
 from ...storage.uuids import format_uuid, parse_uuid
 from ..endpoints import host_and_port
 from .wire import NO_UUID
@@ -69,9 +70,7 @@ class MetadataView:
         self.cluster_id = cluster_id
         self.listener = listener
 
-    @property
-    def image(self) -> MetadataImage:
-        return self._broker.image
+    image: MetadataImage = forwarded("_broker.image")
 
     @property
     def serving(self) -> bool:

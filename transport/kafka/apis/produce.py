@@ -69,14 +69,12 @@ async def produce(request: ProduceRequest, context: RequestContext) -> ProduceRe
     if batches:
         context.tell(BROKER, Produce(context.number, acks, request.timeout_ms, [*batches.values()], kafka_client=True))
         told = await _told(context, len(batches))
-        for place, batch in batches.items():
-            answer = answers[place] = told[batch.partition]
-            if answer.error is not ErrorCode.NONE and batch.partition not in context.view.image.partitions:
-                refused.refused(place, batch.batch.data, now)  # the producer may repeat it for a new topic of this name
+        answers.update((place, told[batch.partition]) for place, batch in batches.items())
+    response = respond(request, batches, answers, context)
     if request.acks == 0:
         _check_unanswered(answers)
         return None
-    return _response(request, answers, context)
+    return response
 
 
 def _overtakes(refused: RefusedBatches[tuple[str, int]], place: tuple[str, int], records: Buffer, now: Millis) -> bool:
@@ -113,9 +111,17 @@ def _check_unanswered(answers: dict[tuple[str, int], ProducedBatch]) -> None:
             raise Rejected(f"acks=0 and {topic}-{index} answered {batch.error.name}")
 
 
-def _response(
-    request: ProduceRequest, answers: dict[tuple[str, int], ProducedBatch], context: RequestContext
+def respond(
+    request: ProduceRequest,
+    batches: dict[tuple[str, int], ProduceBatch],
+    answers: dict[tuple[str, int], ProducedBatch],
+    context: RequestContext,
 ) -> ProduceResponse:
+    """Return the response. `batches` are those that the broker got, and `answers` has the results of all batches."""
+    for place, sent in batches.items():
+        if answers[place].error and sent.partition not in context.view.image.partitions:
+            # The producer may repeat the batch for a new topic of this name.
+            context.listener.refused.refused(place, sent.batch.data, Millis(int(context.listener.now * 1000)))
     hints = context.version >= HINTS_FROM
     leaders: dict[int, None] = {}
     topics = []
