@@ -158,7 +158,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "any-broker-epoch": (
         Change(
             "actors.replication.follower_fetches",
-            "if error is not ErrorCode.NONE:\n            ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))",
+            "if error is not _NONE:\n            ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))",
             "if False:\n            ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))",
         ),
     ),
@@ -255,8 +255,8 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "empty-answer-forgets-epoch": (
         Change(
             "actors.replication.follower_role",
-            "            log.end,\n            log.last_epoch,",
-            '            log.end,\n            -1 if getattr(self, "idle", False) else log.last_epoch,',
+            "            chain.epochs.latest,",
+            '            -1 if getattr(self, "idle", False) else log.last_epoch,',
         ),
         Change(
             "actors.replication.follower_role",

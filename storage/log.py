@@ -66,6 +66,7 @@ from .uuids import format_uuid
 
 __all__ = ["Appended", "CorruptLog", "Log", "LogSettings", "OffsetNotInLog", "encode_metadata"]
 
+FOLLOWER_CACHE_BYTES = 64 << 10  # a follower does not copy larger appends to its cache: it is seldom read
 LAZY_ENTRIES = 64  # the number of index entries to write at a time
 
 
@@ -268,21 +269,23 @@ class Log:
 
     # Appending
 
-    def append(self, batch: bytearray | bytes, epoch: int, now_ms: int) -> Appended:
-        """Append a batch as leader. Sets its base offset and leader epoch. The log keeps a bytearray, so do not change
-        it later.
+    def append(self, batch: Buffer, epoch: int, now_ms: int) -> Appended:
+        """Append a batch as leader. Sets its base offset and leader epoch. The log changes and keeps a writable
+        batch, so do not change it later.
 
         Call `check_incoming` and `producers.check` first.
         """
         chain = self.chain
-        data = batch if isinstance(batch, bytearray) else bytearray(batch)
+        data = bytearray(batch) if isinstance(batch, bytes) else batch
         patch(data, chain.end, epoch)
         header = parse_header(data)
         assert header.size == len(data), f"a batch of {header.size} bytes expected, {len(data)} bytes found"
         assert len(data) <= chain.settings.max_batch_bytes, f"a batch of {header.size} bytes was let in"
         if epoch != chain.epochs.latest:
             self.assign_epoch(epoch)
-        return self._write(data, [header], now_ms)
+        appended = self._write(data, [header], now_ms)
+        chain.tail.add(appended.base_offset, appended.last_offset, data)
+        return appended
 
     def append_replica(self, data: Buffer) -> Appended:
         """Append batches as follower, as the leader sent them. Checks all batches before it writes any. Raises
@@ -291,18 +294,17 @@ class Log:
         An empty log may begin inside of a batch, if records were deleted up to an offset within this batch.
         """
         chain = self.chain
-        content = data if isinstance(data, bytes) else bytes(data)
         headers: list[BatchHeader] = []
         expected, epoch, most = chain.end, chain.epochs.epoch_at(chain.end - 1), chain.settings.max_batch_bytes
-        for position, header in iter_headers(content):
+        for position, header in iter_headers(data):
             if not headers and not chain.segments and header.base_offset < chain.start == expected < header.next_offset:
                 expected = header.base_offset
-            fault = chain_fault(header, expected, epoch, chain.compacted)
+            fault = chain_fault(header, expected, epoch, chain.purged >= 0)
             if fault:
                 raise InvalidBatch("malformed", f"{self.directory} cannot take what follows {expected - 1}: {fault}")
-            if header.size > most:
+            if len(data) > most and header.size > most:
                 raise InvalidBatch("too_large", f"a batch of {header.size} bytes, at most {most}")
-            if not check_crc(content, header, position):
+            if not check_crc(data, header, position):
                 raise InvalidBatch("bad_crc", f"the CRC of the batch at offset {expected} is not {header.crc:#010x}")
             headers.append(header)
             expected, epoch = header.next_offset, header.leader_epoch
@@ -312,7 +314,15 @@ class Log:
         if not headers[0].leader_epoch == headers[-1].leader_epoch == epochs.latest:
             epochs = self._epochs_with(headers)
             chain.write_epochs(epochs)
-        appended = self._write(content, headers, headers[-1].max_timestamp)
+        appended = self._write(data, headers, headers[-1].max_timestamp)
+        if len(data) > FOLLOWER_CACHE_BYTES:
+            chain.tail.clear()
+        else:
+            content, position = bytes(data), 0
+            for header in headers:
+                end = position + 12 + header.length
+                chain.tail.add(header.base_offset, header.base_offset + header.last_offset_delta, content[position:end])
+                position = end
         chain.epochs = epochs
         return appended
 
@@ -330,30 +340,26 @@ class Log:
             epochs.assign(header.leader_epoch, header.base_offset if epochs.entries else chain.start)
         return epochs
 
-    def _write(self, data: bytes | bytearray, headers: list[BatchHeader], now_ms: int) -> Appended:
+    def _write(self, data: Buffer, headers: list[BatchHeader], now_ms: int) -> Appended:
         chain = self.chain
         size = len(data)
         segment = self._segment_for(headers, size, now_ms)
         generation = self.disk.append(segment.path, data, lazy=self.lazy)
         if segment.created is None:
             segment.created = generation
-        position, single, last = 0, len(headers) == 1, -1
         for header in headers:
             segment.note(header)
             self._snapshots.producers.apply(header)
-            last = header.last_offset
-            chain.tail.add(header.base_offset, last, data if single else data[position : position + header.size])
-            position += header.size
-        chain.end = last + 1
+        chain.end = end = segment.end
         self._since_snapshot += size + chain.settings.batch_cost * len(headers)
         self.bytes_in += size
         if not self.lazy:
-            self._unsynced.append((generation, last + 1))
+            self._unsynced.append((generation, end))
         elif self._flush_next:
             self.flush()
         if segment.index is not None and len(segment.index.offsets) - segment.index_saved >= LAZY_ENTRIES:
             chain.save_index(segment, lazy=True)
-        return Appended(headers[0].base_offset, last, generation, size)
+        return Appended(headers[0].base_offset, end - 1, generation, size)
 
     def assign_epoch(self, epoch: int) -> Generation | None:
         """Begin `epoch` at the end of the log, as leader. Returns None if the epoch has begun already."""
@@ -380,11 +386,13 @@ class Log:
             if active.size and (
                 active.size + size > chain.settings.segment_bytes
                 or age > chain.settings.segment_ms
-                or last.last_offset - active.base > MAX_RELATIVE
+                or last.base_offset + last.last_offset_delta - active.base > MAX_RELATIVE
             ):
                 self._seal(active)
             elif self._since_snapshot >= chain.settings.snapshot_interval:
                 self._snapshot(active)
+            elif active.index is not None:
+                return active
         if not chain.segments or (chain.segments[-1].size and chain.segments[-1].index is None):
             base = min(chain.end, headers[0].base_offset)
             if not chain.segments and base < chain.end and self._snapshots.offsets:

@@ -144,8 +144,9 @@ class ProducerStates:
             last = same.last_sequence if same else -1
             self.states[pid] = ProducerState(epoch, last, header.max_timestamp, ())
             return
+        base = header.base_offset
         batch = Remembered(
-            header.base_sequence, header.last_sequence, header.base_offset, header.last_offset, header.max_timestamp
+            header.base_sequence, header.last_sequence, base, base + header.last_offset_delta, header.max_timestamp
         )
         batches = (*same.batches[1 - REMEMBERED :], batch) if same else (batch,)
         self.states[pid] = ProducerState(epoch, batch.last_sequence, batch.timestamp, batches)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterator
 
+from .disk import Buffer
 from .keys import body_of, spans
 from .leader_epochs import LeaderEpochCache
 from .records import HEADER, HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, parse_header
@@ -57,7 +58,7 @@ class LogReader:
         self._chain = chain
         self.read_to = chain.start  # the offset after the last batch that the last read returned
 
-    def read(self, offset: int, max_bytes: int, *, limit: int, min_one: bool = True) -> bytes | memoryview:
+    def read(self, offset: int, max_bytes: int, *, limit: int, min_one: bool = True) -> Buffer:
         """Return whole batches from the one that contains `offset`, up to `max_bytes` and completely below the offset
         `limit`.
 

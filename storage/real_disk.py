@@ -425,7 +425,9 @@ class RealDisk(FileReader):
         return StorageError(text)
 
     def _write_all(self, fd: int, buffers: Sequence[Buffer]) -> int:
-        total = wrote = sum([memoryview(buffer).nbytes for buffer in buffers])
+        total = 0
+        for buffer in buffers:
+            total += buffer.nbytes if type(buffer) is memoryview else len(buffer)
         if len(buffers) <= BUFFERS_PER_CALL:
             wrote = self._write(fd, buffers)
             if wrote == total:

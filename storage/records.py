@@ -155,14 +155,14 @@ def header_fault(header: BatchHeader, max_bytes: int = MAX_BATCH) -> str | None:
         return f"a batch of {header.length + 12} bytes is not between {HEADER_SIZE} and {max_bytes}"
     if not 0 <= header.last_offset_delta <= MAX_SEQUENCE or not 0 <= header.count <= header.last_offset_delta + 1:
         return f"{header.count} records do not fit in {header.last_offset_delta + 1} offsets"
-    if header.base_offset < 0 or header.next_offset > 2**63 - 1:
+    if header.base_offset < 0 or header.base_offset + header.last_offset_delta >= 2**63 - 1:
         return f"base offset {header.base_offset} is impossible"
     return None
 
 
 def check_crc(data: Buffer, header: BatchHeader, position: int = 0) -> bool:
     """Whether the CRC of the whole batch at `position` is the one in its header."""
-    end = position + header.size
+    end = position + 12 + header.length
     if end > len(data):
         # The length is outside of the CRC, so a length that is too large must not pass with the bytes that exist.
         return False
@@ -188,9 +188,9 @@ def check_incoming(buf: Buffer, max_bytes: int = MAX_BATCH) -> BatchHeader:
         raise InvalidBatch("bad_count", f"{header.count} records do not fill {header.last_offset_delta + 1} offsets")
     if header.count > MAX_BATCH_RECORDS:
         raise InvalidBatch("too_large", f"a batch has at most {MAX_BATCH_RECORDS} records, found {header.count}")
-    if header.is_control:
+    if header.attributes & _CONTROL:
         raise InvalidBatch("control", "control batches are written by brokers only")
-    if header.compression > ZSTD:
+    if header.attributes & _COMPRESSION > ZSTD:
         raise InvalidBatch("malformed", f"compression {header.compression} is not known")
     if not check_crc(buf, header):
         raise InvalidBatch("bad_crc", f"the CRC of the batch is not {header.crc:#010x}")
@@ -203,7 +203,7 @@ def patch(buf: bytearray | memoryview, base_offset: int, leader_epoch: int) -> N
     _LEADER_EPOCH.pack_into(buf, 12, leader_epoch)
 
 
-def set_max_timestamp(buf: bytearray, header: BatchHeader, timestamp: int, *, append_time: bool) -> None:
+def set_max_timestamp(buf: bytearray | memoryview, header: BatchHeader, timestamp: int, *, append_time: bool) -> None:
     """Set the max timestamp of a batch, whether it counts for all records, and the new CRC."""
     attributes = header.attributes & ~_LOG_APPEND_TIME | (_LOG_APPEND_TIME if append_time else 0)
     _COVERED.pack_into(buf, CRC_FROM, attributes, *header[6:8], timestamp, *header[9:])
@@ -218,12 +218,13 @@ def iter_headers(data: Buffer) -> Iterator[tuple[int, BatchHeader]]:
         fault = header_fault(header)
         if fault:
             raise InvalidBatch("bad_magic" if header.magic != 2 else "malformed", f"at byte {position}: {fault}")
-        if position + header.size > len(data):
+        end = position + 12 + header.length
+        if end > len(data):
             raise InvalidBatch(
                 "bad_length", f"at byte {position}: {header.size} bytes expected, {len(data) - position} left"
             )
         yield position, header
-        position += header.size
+        position = end
 
 
 # Encoding
@@ -376,7 +377,11 @@ def long_varint(body: bytes, position: int) -> tuple[int, int]:
     """Return the zigzag varint at a position, and the position after it. Raises IndexError at the end of the body, and
     InvalidBatch if the varint is too long.
     """
-    shift = value = 0
+    value = body[position]
+    position += 1
+    if value < 128:
+        return (value >> 1) ^ -(value & 1), position
+    value, shift = value - 128, 7
     while True:
         byte = body[position]
         position += 1

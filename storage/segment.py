@@ -269,7 +269,7 @@ class Segment:
 
     def note(self, header: BatchHeader) -> None:
         """Update the state after a batch was written at the end."""
-        newest, size, last = header.max_timestamp, header.size, header.last_offset
+        newest, size, last = header.max_timestamp, 12 + header.length, header.base_offset + header.last_offset_delta
         if self.size == 0:
             self.first_timestamp = newest
         if newest > self.max_timestamp:

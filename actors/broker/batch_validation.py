@@ -34,10 +34,16 @@ class InvalidRecords(Exception):
 
 
 def validate_batch(
-    data: bytearray, header: BatchHeader, rules: RecordRules, wall: int, *, compacted: bool, kafka_client: bool
+    data: bytearray | memoryview,
+    header: BatchHeader,
+    rules: RecordRules,
+    wall: int,
+    *,
+    compacted: bool,
+    kafka_client: bool,
 ) -> None:
     """Check a batch, and correct its header in place. Raises InvalidBatch or InvalidRecords."""
-    if rules == _NO_RULES and not (kafka_client or compacted):
+    if not (kafka_client or compacted) and rules == _NO_RULES:
         return
     allowed = rules.timestamps(wall, kafka_client=kafka_client)
     latest = header.max_timestamp

@@ -241,7 +241,20 @@ class Broker(Actor):
         self._maybe_register(ctx)
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
-        self._dispatch(sender, message, ctx)
+        # The three messages of a write come first. Comparing their types is several times faster than `match`.
+        if type(message) is Fetch:
+            self.followers.on_fetch(sender, message, ctx)
+            if self.proposals.waiting:
+                self.in_sync.propose(ctx)
+        elif type(message) is Fetched and not self.stopping.closed:
+            for partition in self.fetchers.answered(sender, message, self.lifecycle.broker_epoch, ctx):
+                self._unsynced[partition] = None
+                self.cleaner.client_served()
+        elif type(message) is Produce and message.kafka_client and not self._pending:
+            self.cleaner.client_served()  # Kafka clients name no leader epoch, so they never wait for metadata
+            self.writes.produce(sender, message, ctx)
+        else:
+            self._dispatch(sender, message, ctx)
         self._flush_replies(ctx)
 
     def on_timer(self, timer: Timer, ctx: Context) -> None:
@@ -269,14 +282,6 @@ class Broker(Actor):
                     self.metadata.refresh(ctx)
                 else:
                     self._serve(sender, message, ctx)
-            case Fetch():
-                self.followers.on_fetch(sender, message, ctx)
-                self.in_sync.propose(ctx)
-            case Fetched() if not self.stopping.closed:
-                written = self.fetchers.answered(sender, message, self.broker_epoch, ctx)
-                self._unsynced.update(dict.fromkeys(written))
-                if written:
-                    self.cleaner.client_served()
             case Synced():
                 self.followers.on_synced(message, ctx)
                 self.in_sync.propose(ctx)
@@ -606,7 +611,7 @@ class Broker(Actor):
         leading = replica.leading
         if leading is not None:
             leading.log_grew(ctx.now)
-            if replica.log.lazy or leading.held:
+            if (replica.log.lazy and len(leading.isr) == 1) or leading.held:
                 # Otherwise only a flush or a follower's progress can move the high watermark.
                 self._advance(replica, ctx)
         self.followers.sessions.appended(replica.partition)
@@ -626,24 +631,23 @@ class Broker(Actor):
 
     def _advance(self, replica: Replica, ctx: Context) -> None:
         """Compute the high watermark again, and answer the requests that waited for it."""
-        try:
-            self._advance_leader(replica, replica.leading, ctx)
-        except PARTITION_ERRORS as error:
-            self._failed(replica.partition, error, ctx)
-
-    def _advance_leader(self, replica: Replica, leading: PartitionLeaderRole | None, ctx: Context) -> None:
+        leading, partition = replica.leading, replica.partition
         if leading is None:
             return
-        hw = leading.high_watermark(replica.hw)
-        if hw > replica.hw:
-            replica.hw = hw
-            self.followers.sessions.hw_moved(replica.partition, ctx)
-            self.reads.committed(replica.partition)
-        self.coordinators.committed(replica, ctx)
-        self.deletion.progressed(replica, ctx)
-        leading.held = not (leading.enough and self.lifecycle.holds_lease(ctx.now))
-        if not leading.held:
-            self.writes.acks.complete(replica.partition, replica.hw, leading.epoch, replica.log.start)
+        try:
+            before = replica.hw
+            hw = leading.high_watermark(before)
+            if hw > before:
+                replica.hw = hw
+                self.followers.sessions.hw_moved(partition, ctx)
+                self.reads.committed(partition)
+            self.coordinators.committed(replica, ctx)
+            self.deletion.progressed(replica, ctx)
+            leading.held = not (leading.enough and self.lifecycle.holds_lease(ctx.now))
+            if not leading.held:
+                self.writes.acks.complete(partition, hw, leading.epoch, replica.log.chain.start)
+        except PARTITION_ERRORS as error:
+            self._failed(partition, error, ctx)
 
     def _lower(self, replica: Replica, ctx: Context, offset: int) -> Generation | None:
         return self.logs.lower(replica, offset, ctx.disk)

@@ -51,7 +51,9 @@ class ProducePurgatory:
         append_time: int = -1,
     ) -> None:
         """Hold an acknowledgement until the high watermark reaches `end`."""
-        acks = self._acks.setdefault(partition, deque())
+        acks = self._acks.get(partition)
+        if acks is None:
+            acks = self._acks[partition] = deque()
         self._count += 1
         ack = _DelayedProduce(end, sender, request, base, epoch, deadline, append_time)
         if acks and acks[-1].end > end:  # a duplicate of a batch that is already waiting

@@ -98,7 +98,8 @@ class Reads:
         """Records of a partition were committed, or its role has changed. `flush_replies` then answers the waiting
         reads.
         """
-        self.news.update(self._waiting.get(partition, {}))
+        if partition in self._waiting:
+            self.news.update(self._waiting[partition])
 
     def flush_replies(self, ctx: Context) -> None:
         """Answer the delayed reads that have enough records now."""

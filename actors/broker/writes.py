@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from ...storage.disk import Disk, DiskFull
+from ...storage.disk import Buffer, Disk, DiskFull
 from ...storage.log import Log
 from ...storage.producer_state import SequenceCheck, SequenceVerdict
 from ...storage.records import BatchHeader, InvalidBatch, check_incoming
@@ -47,6 +47,13 @@ Told = Callable[[Replica, Context], None]
 def room_for_records(disk: Disk) -> int:
     """Return how many bytes of users' records the disk can take; 0 if they are refused."""
     return max(0, disk.free() - RESERVE_BYTES)
+
+
+def _writable(data: Buffer) -> bytearray | memoryview:
+    """Return a batch that the log may change and keep. A batch that fills most of its receive buffer is not copied."""
+    if type(data) is memoryview and not data.readonly and 2 * len(data) > memoryview(data.obj).nbytes:
+        return data
+    return bytearray(data)
 
 
 class AckTimer(Timer, frozen=True):
@@ -103,7 +110,7 @@ class Writes:
             self._appended(replica, ctx)
         for replica in repeated:
             self._advance(replica, ctx)  # it may already be committed
-        if len(self.acks) and not self._expiring:
+        if not self._expiring and len(self.acks):
             self._expiring = True
             ctx.set_timer(AckTimer(), EXPIRY_STEP_MS)
 
@@ -155,7 +162,7 @@ class Writes:
             )
         if full:
             return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=FULL, refused=True)
-        data = bytearray(batch.batch.data)
+        data = _writable(batch.batch.data)
         log, rules = replica.log, replica.record_rules
         try:
             header = check_incoming(data, min(replica.max_message_bytes, log.settings.max_batch_bytes))

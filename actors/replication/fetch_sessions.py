@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import msgspec
+from msgspec.structs import replace
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Timer
@@ -61,6 +61,9 @@ class FetchSession:
 Answerer = Callable[[FetchPartition, int, Context], FetchedPartition | None]
 """Returns the answer for one partition, with at most that many bytes of records; None if nothing is new."""
 
+Read = dict[tuple[FetchPartition, int], FetchedPartition | None]
+"""Answers by position and size. Followers at the same position share an answer, so the log is read once."""
+
 
 class FetchSessions:
     """The fetch sessions of this broker as a leader, one per follower."""
@@ -89,7 +92,7 @@ class FetchSessions:
             return None
         if session.delayed is not None:
             # The follower has sent another request without waiting for the answer.
-            self._answer(fetch.replica, session, ctx, anyway=True)
+            self._answer(fetch.replica, session, ctx, {}, anyway=True)
         session.sequence = fetch.sequence + 1
         session.last_id = fetch.id
         session.delayed, session.timed = (sender, fetch), False
@@ -121,11 +124,12 @@ class FetchSessions:
     def flush_replies(self, ctx: Context) -> None:
         """Answer the waiting requests of followers for which something has changed since the last call."""
         news, self.news = self.news, {}
+        read: Read = {}
         for replica in news:
             session = self._sessions.get(replica)
             if session is None or session.delayed is None:
                 continue
-            if session.ready and self._answer(replica, session, ctx):
+            if session.ready and self._answer(replica, session, ctx, read):
                 continue
             if not session.timed:
                 session.timed = True
@@ -156,7 +160,7 @@ class FetchSessions:
             if wait > 0:
                 waits.append(wait)
             elif session.delayed is not None:
-                self._answer(replica, session, ctx, anyway=True)
+                self._answer(replica, session, ctx, {}, anyway=True)
         if waits:
             self._hw_timer = True
             ctx.set_timer(HighWatermarkTimer(), min(waits))
@@ -165,13 +169,13 @@ class FetchSessions:
         """Answer a request that has waited long enough, even if nothing has changed."""
         session = self._sessions.get(replica)
         if session is not None and session.delayed is not None:
-            self._answer(replica, session, ctx, anyway=True)
+            self._answer(replica, session, ctx, {}, anyway=True)
 
     def forget(self, replica: int) -> None:
         """Remove the session of a follower that has failed or restarted."""
         self._sessions.pop(replica, None)
 
-    def _answer(self, replica: int, session: FetchSession, ctx: Context, *, anyway: bool = False) -> bool:
+    def _answer(self, replica: int, session: FetchSession, ctx: Context, read: Read, *, anyway: bool = False) -> bool:
         """Answer the delayed request if there is something to report, or `anyway`. Return whether it is answered."""
         assert session.delayed is not None
         sender, fetch = session.delayed
@@ -181,7 +185,11 @@ class FetchSessions:
         for partition in told:
             wanted = session.wanted.get(partition)
             given = partition in session.given
-            part = None if wanted is None else self._answerer(wanted, 0 if given else left, ctx)
+            part = None
+            if wanted is not None:
+                asked = (wanted, 0 if given else left)
+                if (part := read.get(asked)) is None:
+                    part = read[asked] = self._answerer(*asked, ctx)
             session.ready.pop(partition, None)
             if part is None:
                 continue
@@ -204,7 +212,7 @@ class FetchSessions:
             return False
         for partition in list(session.stale):
             wanted = session.wanted.get(partition)
-            part = None if wanted is None else self._answerer(msgspec.structs.replace(wanted, hw=-1), 0, ctx)
+            part = None if wanted is None else self._answerer(replace(wanted, hw=-1), 0, ctx)
             if part is not None:
                 parts.append(part)
         session.stale = {}

@@ -75,6 +75,7 @@ class Fetcher:
         self.wait_ms = wait_ms
         self.retry_ms = retry_ms
         self.copies: dict[Partition, FollowerRole] = {}
+        self._timer = FetcherTimer(leader)
         self._session = 0
         self._sequence = 0
         self._out: list[int] = []  # the ids of the unanswered requests
@@ -143,7 +144,8 @@ class Fetcher:
         room = not self._out or (self._urgent and len(self._out) == 1 and self._session != 0)
         if not room or not self.copies:
             return False
-        self._rested(ctx.now)
+        if self._resting:
+            self._rested(ctx.now)
         wanted: list[FetchPartition] = []
         listed, self._changed = self._changed, {}
         for number, partition in enumerate(listed):
@@ -185,7 +187,7 @@ class Fetcher:
         self._sequence += 1
         ctx.send(to, fetch)
         patience = (self.retry_ms << min(self._overdue, MAX_DOUBLINGS)) + ctx.lateness.slack_ms
-        ctx.set_timer(FetcherTimer(self.leader), self.wait_ms + patience)
+        ctx.set_timer(self._timer, self.wait_ms + patience)
         return True
 
     def on_timer(self, timer: FetcherTimer | RestTimer, ctx: Context) -> None:
@@ -210,7 +212,7 @@ class Fetcher:
         self._out.remove(answer.id)
         self._given_up.clear()
         self._overdue = 0
-        if answer.error is not ErrorCode.NONE:
+        if answer.error:
             self.restart()
             if answer.error not in (ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH):
                 for partition in self.copies:

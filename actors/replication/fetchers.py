@@ -91,9 +91,9 @@ class Fetchers:
     def answered(self, sender: Address, answer: Fetched, broker_epoch: int, ctx: Context) -> list[Partition]:
         """Handle an answer. Return the partitions whose logs may have changed."""
         touched: list[Partition] = []
-        for leader in sorted(self._by_leader):
-            if self._at(leader) == sender:
-                fetcher = self._by_leader[leader]
+        brokers, endpoint = self._metadata.image.brokers, sender.removesuffix("/broker")
+        for leader, fetcher in [*self._by_leader.items()]:
+            if brokers[leader].endpoint == endpoint:
                 parts = fetcher.answered(answer, ctx)
                 for part in parts:
                     try:
@@ -102,7 +102,8 @@ class Fetchers:
                         self._failed(part.partition, error, ctx)
                     touched.append(part.partition)
                 if not _fetches_after_flush(fetcher, parts, self._small_answer_bytes):
-                    self._poll(fetcher, broker_epoch, ctx)
+                    self._request += 1
+                    fetcher.poll(sender, broker_epoch, self._request, ctx)
         return touched
 
     def _at(self, broker: int) -> Address:
@@ -157,7 +158,8 @@ class Fetchers:
             self._tell_bad(part.partition, fetcher.leader, str(error), ctx)
             fetcher.pause(part.partition, Millis(ctx.now + fetcher.retry_ms))
             return
-        follow(replica, part.log_start)
+        if part.log_start > following.log.chain.start:
+            follow(replica, part.log_start)
         fetcher.change(part.partition)
         rest_ms = self._quota.rest_ms(part.partition, size, ctx.now)
         if rest_ms:
@@ -193,7 +195,7 @@ def _fetches_after_flush(fetcher: Fetcher, parts: list[FetchedPartition], small_
             following = fetcher.copies.get(part.partition)
             if following is None or following.log.lazy or following.log.durable_end >= following.log.end:
                 return False
-            size += len(part.records)
+            size += len(part.records.data)
     return 0 < size <= small_answer_bytes and not fetcher.urgent
 
 

@@ -14,7 +14,6 @@ from ..messages import Fetch, Fetched, FetchedPartition, FetchPartition, Partiti
 from ..metadata.follower import MetadataFollower
 from .fetch_sessions import FetchSessions
 from .isr_proposals import IsrProposals
-from .leader_role import Divergence
 from .partition_errors import PARTITION_ERRORS, PartitionFailed
 from .replica import PartitionLeaderRole, Replica
 
@@ -46,12 +45,12 @@ class FollowerFetches:
     def on_fetch(self, sender: Address, fetch: Fetch, ctx: Context) -> None:
         """Record the follower's progress. The sessions answer or delay the request at the end of the turn."""
         follower = self._metadata.image.brokers.get(fetch.replica)
-        error = ErrorCode.NONE
+        error = _NONE
         if follower is None or fetch.broker_epoch > follower.epoch:
             error = ErrorCode.UNKNOWN_LEADER_EPOCH  # the follower's metadata is newer than ours
         elif fetch.broker_epoch < follower.epoch:
             error = ErrorCode.STALE_BROKER_EPOCH
-        if error is not ErrorCode.NONE:
+        if error is not _NONE:
             ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))
             return
         session = self.sessions.request(sender, fetch, ctx)
@@ -136,19 +135,19 @@ class FollowerFetches:
                 error = ErrorCode.FENCED_LEADER_EPOCH if behind else ErrorCode.UNKNOWN_LEADER_EPOCH
             return FetchedPartition(partition, error, replica.leader_epoch, -1, -1)
         verdict = leading.check(wanted)
+        if verdict is None:
+            chain, records = log.chain, None
+            if chain.end > wanted.offset and left > 0:
+                records = Payload(log.read(wanted.offset, left, limit=chain.end))
+            elif wanted.hw >= replica.hw:
+                return None
+            return FetchedPartition(
+                partition, _NONE, leading.epoch, replica.hw, chain.start, records=records, purged=chain.purged
+            )
         if isinstance(verdict, ErrorCode):
             producers = Payload(log.producers.before(log.start, MAX_PRODUCERS).encode(log.start))
             return FetchedPartition(
                 partition, verdict, leading.epoch, -1, log.start, purged=log.purged, producers=producers
             )
-        if isinstance(verdict, Divergence):
-            point = (verdict.epoch, verdict.end)
-            return FetchedPartition(partition, ErrorCode.NONE, leading.epoch, replica.hw, log.start, diverging=point)
-        records = None
-        if log.end > wanted.offset and left > 0:
-            records = Payload(log.read(wanted.offset, left, limit=log.end))
-        if records is None and wanted.hw >= replica.hw:
-            return None
-        return FetchedPartition(
-            partition, _NONE, leading.epoch, replica.hw, log.start, records=records, purged=log.purged
-        )
+        point = (verdict.epoch, verdict.end)
+        return FetchedPartition(partition, _NONE, leading.epoch, replica.hw, log.start, diverging=point)

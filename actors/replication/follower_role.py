@@ -39,18 +39,18 @@ class FollowerRole:
         """Return the next fetch for this partition; None while a truncation is pending, or while a crash could bring
         removed records back.
         """
-        log = self.log
+        log, chain = self.log, self.log.chain
         if self.truncating is not None or log.resetting:
             return None
         return FetchPartition(
             self.partition,
             self.epoch,
-            log.end,
-            log.last_epoch,
+            chain.end,
+            chain.epochs.latest,
             log.durable_end,
             self.hw,
             log.durable_start,
-            log.purged,
+            chain.purged,
         )
 
     def diverged(self, epoch: int, end: int) -> None:
@@ -100,15 +100,17 @@ class FollowerRole:
         its end are ignored without an error: the leader has answered a second request that was sent before the first
         answer arrived (`Fetcher`).
         """
-        size = 0
+        chain = self.log.chain
         records = b"" if answer.records is None else answer.records.data
-        if len(records) and self.log.start < self.log.end and int.from_bytes(records[:8]) < self.log.end:
+        size = len(records)
+        if size and chain.start < chain.end and int.from_bytes(records[:8]) < chain.end:
             return 0  # (an empty log may start in the middle of a batch)
-        self.log.compact(answer.purged)
-        if len(records):
-            size = len(records)
+        if answer.purged > chain.purged:
+            chain.compact(answer.purged)
+        if size:
             self.log.append_replica(records)
-        self.hw = max(self.hw, min(answer.hw, self.log.end))
+        if answer.hw > self.hw:
+            self.hw = max(self.hw, min(answer.hw, chain.end))
         return size
 
     def synced(self, generation: Generation) -> bool:

@@ -67,7 +67,8 @@ class LeaderRole:
     def check(self, wanted: FetchPartition) -> Divergence | ErrorCode | None:
         """Compare the follower's log with this one. Return None if it is a prefix."""
         log, offset = self.log, wanted.offset
-        if wanted.last_epoch == log.epochs.latest and log.start <= offset <= log.end and log.purged <= offset:
+        chain = log.chain
+        if wanted.last_epoch == chain.epochs.latest and chain.start <= offset <= chain.end and chain.purged <= offset:
             return None  # the usual case
         if wanted.last_epoch >= 0:
             epoch, end = log.epochs.end_offset_for(wanted.last_epoch, log.end)
@@ -87,20 +88,20 @@ class LeaderRole:
         follower, its progress starts again.
         """
         progress = self.followers.get(replica)
-        before = None if progress is None else (self._position(progress), progress.start, progress.broker_epoch)
+        lazy, end, new = self.log.lazy, wanted.offset, False
         if progress is None or progress.broker_epoch != broker_epoch:
-            if progress is not None and not self.log.lazy and wanted.offset < progress.durable:
+            if progress is not None and not lazy and end < progress.durable:
                 # The follower had reported more records as durable than it has now, so its disk has lost some.
                 self.suspects.add(replica)
             progress = self.followers[replica] = FollowerProgress(broker_epoch=broker_epoch, caught_up_at=Millis(0))
-        progress.end = wanted.offset
-        progress.durable = min(wanted.durable, wanted.offset)
-        progress.start = wanted.log_start
-        position = self._position(progress)
-        self._note_caught_up(progress, position, now)
-        progress.last_end, progress.last_at = self.log.end, now
-        progress.fetched_at = now
-        return before != (position, progress.start, broker_epoch)
+            new = True
+        durable = min(wanted.durable, end)
+        moved = (end != progress.end if lazy else durable != progress.durable) or wanted.log_start != progress.start
+        progress.end, progress.durable, progress.start = end, durable, wanted.log_start
+        self._note_caught_up(progress, end if lazy else durable, now)
+        progress.last_end = self.log.chain.end
+        progress.last_at = progress.fetched_at = now
+        return new or moved
 
     def log_grew(self, now: Millis) -> None:
         """The leader has appended records. Followers that had all earlier records were in sync until now.
@@ -111,7 +112,7 @@ class LeaderRole:
         for progress in self.followers.values():
             if (progress.end if lazy else progress.durable) >= known:
                 progress.caught_up_at = now
-        self._known_end = self.log.end
+        self._known_end = self.log.chain.end
 
     def synced(self, replica: int, broker_epoch: int, durable: int, now: Millis) -> bool:
         """Record that more of a follower's log is durable. Return False if this is not new."""
@@ -140,22 +141,24 @@ class LeaderRole:
         durability.
         """
         progress = self.followers.get(replica)
-        return -1 if progress is None else self._position(progress)
+        if progress is None:
+            return -1
+        return progress.end if self.log.lazy else progress.durable
 
     def _note_caught_up(self, progress: FollowerProgress, position: int, now: Millis) -> None:
         """Record the time at which the follower last had all records of the leader (Kafka's rule for
         replica.lag.time.max.ms).
         """
-        if position >= self.log.end:
-            progress.caught_up_at = now
-        elif progress.last_end >= 0 and position >= progress.last_end:
+        end = self.log.chain.end
+        if position >= end:
+            progress.caught_up_at = progress.goal_at = now
+            progress.goal_end = end
+            return
+        if progress.last_end >= 0 and position >= progress.last_end:
             progress.caught_up_at = max(progress.caught_up_at, progress.last_at)
         if position >= progress.goal_end:
             progress.caught_up_at = max(progress.caught_up_at, progress.goal_at)
-            progress.goal_end, progress.goal_at = self.log.end, now
-
-    def _position(self, progress: FollowerProgress) -> int:
-        return progress.end if self.log.lazy else progress.durable
+            progress.goal_end, progress.goal_at = end, now
 
 
 def majority(ends: Iterable[int]) -> int:

@@ -72,8 +72,9 @@ class PartitionLeaderRole(LeaderRole):
             end = self.own_end() if member == self.me else self.counted(member)
             if end <= present:
                 return present
-            low = end if low < 0 else min(low, end)
-        return max(present, low)
+            if low < 0 or end < low:
+                low = end
+        return present if low < 0 else low
 
     def commit(self, isr: Sequence[int], partition_epoch: int, min_insync: int) -> bool:
         """Take the ISR from committed metadata. Return False if it is not newer."""
