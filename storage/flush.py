@@ -243,6 +243,10 @@ class RealFlush:
         self.done = True
 
     def _each(self, sync: Callable[[FlushTarget], None], targets: Sequence[FlushTarget]) -> None:
+        if len(targets) <= 1:
+            for target in targets:
+                sync(target)
+            return
         if len(targets) <= FEW:
             self._threads.each(sync, targets)
             return

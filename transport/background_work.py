@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
+from queue import SimpleQueue
+from threading import Thread
 
 from ..storage.disk import DiskReader, Flushable, FlushTask, Generation, JobId, StorageError
 from ..storage.jobs import Job
@@ -32,7 +34,9 @@ class BackgroundWork:
         self._post = post
         self._synced = synced
         self._job_done = job_done
-        self._flusher = ThreadPoolExecutor(1, thread_name_prefix="flush")
+        # A queue and a plain thread: a future for each flush would cost more than the rest of its code.
+        self._flushes: SimpleQueue[FlushTask | None] = SimpleQueue()
+        self._flusher: Thread | None = None  # starts with the first flush
         self._workers = ThreadPoolExecutor(JOB_THREADS, thread_name_prefix="job")
 
     def flush(self) -> None:
@@ -40,8 +44,10 @@ class BackgroundWork:
         if self.flushing or not self._disk.dirty():
             return
         self.flushing = True
-        flush = self._disk.start_flush()
-        self._flusher.submit(flush.run).add_done_callback(lambda ran: self._post(partial(self._flushed, flush, ran)))
+        if self._flusher is None:
+            self._flusher = Thread(target=self._run_flushes, name="flush", daemon=True)
+            self._flusher.start()
+        self._flushes.put(self._disk.start_flush())
 
     def submit(self, job_id: JobId, job: Job) -> None:
         """Run a job in a thread. `job_done` is called at its end."""
@@ -57,16 +63,26 @@ class BackgroundWork:
     def close(self, *, wait: bool) -> None:
         """Start no more work. With `wait`, wait for a running flush; running jobs are not waited for."""
         self._workers.shutdown(wait=False, cancel_futures=True)
-        self._flusher.shutdown(wait=wait, cancel_futures=True)
+        self._flushes.put(None)
+        if wait and self._flusher is not None:
+            self._flusher.join()
         self._disk.close()
 
-    def _flushed(self, flush: FlushTask, ran: Future[None]) -> None:
+    def _run_flushes(self) -> None:
+        while (flush := self._flushes.get()) is not None:
+            try:
+                flush.run()
+            except Exception as error:  # noqa: BLE001  # raised again on the event loop
+                self._post(partial(self._flushed, flush, error))
+            else:
+                self._post(partial(self._flushed, flush, None))
+
+    def _flushed(self, flush: FlushTask, error: Exception | None) -> None:
         self.flushing = False
-        try:
-            ran.result()
-        except StorageError as error:
+        if isinstance(error, StorageError):
             self._disk.finish_flush(flush, error)
-            raise
+        if error is not None:
+            raise error
         self._synced(self._disk.finish_flush(flush))
 
     def _ran(self, job_id: JobId, ran: Future[object]) -> None:
