@@ -18,7 +18,7 @@ numbers.
 from __future__ import annotations
 
 from random import Random
-from typing import NewType, Protocol
+from typing import ClassVar, NewType, Protocol
 
 import msgspec
 
@@ -76,6 +76,21 @@ class Payload:
 
 class Timer(msgspec.Struct, frozen=True):
     """Base class of timers: small frozen structs, compared by value. Setting an equal timer again replaces it."""
+
+    periodic: ClassVar[bool] = False
+
+
+TICK_MS = 250
+
+
+class PeriodicTimer(Timer, frozen=True):
+    """Base class of timers that run again and again in an idle cluster, and may fire after half of their delay.
+
+    If the delay is a multiple of `TICK_MS`, the node shortens it until the timer fires at such multiples of the clock.
+    So the nodes of a machine wake up together, a few times a second. Waking up costs more than a heartbeat does.
+    """
+
+    periodic: ClassVar[bool] = True
 
 
 class Event(msgspec.Struct, frozen=True, tag=True, kw_only=True):

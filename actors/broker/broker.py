@@ -33,7 +33,7 @@ from ...storage.forwarding import forwarded
 from ...storage.log import CorruptLog
 from .. import broker_events as events
 from ..errors import ErrorCode
-from ..kernel import Actor, Address, Context, JobDone, Message, Timer
+from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
 from ..messages import (
     Consume,
     DeleteRecords,
@@ -126,7 +126,7 @@ class BrokerConfig(msgspec.Struct, frozen=True):
     coordinators: tuple[str, ...] = ()  # the names of the coordinator actors in the same node
 
 
-class HousekeepingTimer(Timer, frozen=True):
+class HousekeepingTimer(PeriodicTimer, frozen=True):
     """Time for periodic work, once a second: checkpoints, and in-sync replicas that lag."""
 
 

@@ -24,7 +24,7 @@ from ...storage.compaction_jobs import Cleaned, CleanSegment, MapKeys, Mapped, R
 from ...storage.log import CorruptLog, Log
 from ...storage.log_compaction import CleaningJob, CompactionPlan, CompactionStage, LogCompaction
 from .. import broker_events as events
-from ..kernel import Context, JobDone, Millis, Timer
+from ..kernel import Context, JobDone, Millis, PeriodicTimer
 from ..messages import Partition
 from ..metadata.broker_configs import DEDUPE_BUFFER
 from ..metadata.follower import MetadataFollower
@@ -40,7 +40,7 @@ REST_SHARE = 3  # while clients are served: the pause after a slice, as a multip
 RETRY_MS = 15_000  # the pause after a failed cleaning
 
 
-class CleanerTimer(Timer, frozen=True):
+class CleanerTimer(PeriodicTimer, frozen=True):
     """Time for the next slice, or to look for a log to clean."""
 
 

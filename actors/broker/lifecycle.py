@@ -17,7 +17,7 @@ from typing import Literal
 
 from ...storage.disk import Generation
 from ..errors import ErrorCode
-from ..kernel import Context, Millis, Timer, address
+from ..kernel import Context, Millis, PeriodicTimer, Timer, address
 from ..messages import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
 
 LOGS_PER_MS = 10
@@ -32,7 +32,7 @@ class RegisterTimer(Timer, frozen=True):
     """Time to register with the next controller."""
 
 
-class HeartbeatTimer(Timer, frozen=True):
+class HeartbeatTimer(PeriodicTimer, frozen=True):
     """Time for a heartbeat."""
 
 

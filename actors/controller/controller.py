@@ -22,7 +22,7 @@ from __future__ import annotations
 from ...storage.disk import Generation
 from ..errors import ErrorCode
 from ..events import ControllerElected, ControllerResigned
-from ..kernel import Actor, Address, Context, JobDone, Message, Timer
+from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
 from ..messages import (
     AlterPartition,
     AlterReplicaState,
@@ -86,7 +86,7 @@ class BrokerSessionTimer(Timer, frozen=True):
     """The session of a broker may have ended."""
 
 
-class BroadcastTimer(Timer, frozen=True):
+class BroadcastTimer(PeriodicTimer, frozen=True):
     """Time for a heartbeat on both broadcasts."""
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from random import Random
 
-from ..kernel import Context, Millis, Timer
+from ..kernel import Context, Millis, PeriodicTimer
 from ..metadata import broker_configs
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord
@@ -28,7 +28,7 @@ LEADERS_AT_ONCE = 100
 """How many leaders change in one decision. Each change makes some clients look for the new leader."""
 
 
-class PeriodicTaskTimer(Timer, frozen=True):
+class PeriodicTaskTimer(PeriodicTimer, frozen=True):
     """Time to check for draining brokers and for leaders that are not the preferred ones."""
 
 

@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from ...storage.settings import LogSettings
-from ..kernel import Timer
+from ..kernel import PeriodicTimer, Timer
 
 Role = Literal["recovering", "unattached", "following", "prospective", "candidate", "leading"]
 
@@ -53,15 +53,15 @@ class FetchTimer(Timer, frozen=True):
     """Time to send the next fetch to the leader of the quorum."""
 
 
-class LeaderTimer(Timer, frozen=True):
+class LeaderTimer(PeriodicTimer, frozen=True):
     """Time to announce the epoch to voters that do not fetch, and to resign if a majority is silent."""
 
 
-class ParkedTimer(Timer, frozen=True):
+class ParkedTimer(PeriodicTimer, frozen=True):
     """A fetch of this voter has waited long enough at the leader."""
 
     voter: int
 
 
-class CheckpointTimer(Timer, frozen=True):
+class CheckpointTimer(PeriodicTimer, frozen=True):
     """Time to write the recovery point to disk."""

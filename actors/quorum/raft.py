@@ -473,14 +473,15 @@ class Raft:
         term = self._term
         if term is None:
             return
-        for voter in term.unaware(ctx.now):
+        unaware = term.unaware(ctx.now)
+        for voter in unaware:
             self._send(voter, BeginEpoch(self.config.cluster_id, self.epoch, self.id, self.config.directory_id), ctx)
         limit = self.config.check_quorum_ms + ctx.lateness.allowance_ms(ctx.now)
         silent = term.silent(ctx.now, limit)
         if silent and not ctx.time.suspends(limit, ctx.now):
             self._unattach(self.epoch, ctx, f"controllers {silent} sent no fetch for {limit} ms")
             return
-        ctx.set_timer(LeaderTimer(), self.config.retry_ms)
+        ctx.set_timer(LeaderTimer(), max(self.config.retry_ms, 0 if unaware else self.config.fetch_wait_ms))
 
     def _advance_hw(self, ctx: Context) -> None:
         assert self._term is not None

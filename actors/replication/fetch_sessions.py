@@ -17,7 +17,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Timer
+from ..kernel import Address, Context, PeriodicTimer, Timer
 from ..messages import Fetch, Fetched, FetchedPartition, FetchPartition, Partition
 
 _NONE = ErrorCode.NONE  # a local name, because access to an enum member is slow compared with the other work
@@ -30,7 +30,7 @@ long.
 HIGH_WATERMARK_DELAY_MS = 100
 
 
-class FetchSessionTimer(Timer, frozen=True):
+class FetchSessionTimer(PeriodicTimer, frozen=True):
     """A delayed fetch has waited long enough."""
 
     replica: int
