@@ -23,7 +23,8 @@ from ..client.errors import BarnabasError
 from ..cluster import Cluster
 from ..cluster.process_registry import living
 from ..cluster.supervisor import stop
-from .machine import print_json
+from .machine import cpu_seconds, print_json
+from .single_request import single_requests
 
 
 class StartReport(msgspec.Struct, frozen=True):
@@ -41,6 +42,7 @@ class IdleReport(msgspec.Struct, frozen=True):
     seconds: float
     cpu_percent: float  # all nodes together, in percent of one core
     pss_mb: float
+    request_p50_ms: dict[str, float]  # see `single_request`
 
 
 def start(times: int) -> StartReport:
@@ -71,15 +73,12 @@ def idle(seconds: float) -> IdleReport:
         cluster.create_topic("idle", partitions=6)
         processes = [psutil.Process(found.pid) for found in living(cluster.directory)]
         time.sleep(5.0)  # wait for the remaining work of the start
-        before, began = _cpu(processes), time.monotonic()
+        before, began = cpu_seconds(processes), time.monotonic()
         time.sleep(seconds)
-        spent, passed = _cpu(processes) - before, time.monotonic() - began
+        spent, passed = cpu_seconds(processes) - before, time.monotonic() - began
         pss = sum(process.memory_full_info().pss for process in processes)
-    return IdleReport(round(passed, 1), round(100 * spent / passed, 2), round(pss / 1e6, 1))
-
-
-def _cpu(processes: list[psutil.Process]) -> float:
-    return sum(sum(process.cpu_times()[:2]) for process in processes)
+        requests = single_requests(cluster, min(seconds / 4, 3.0))
+    return IdleReport(round(passed, 1), round(100 * spent / passed, 2), round(pss / 1e6, 1), requests)
 
 
 def barnabas(words: list[str], given: bytes = b"", timeout: float = 60.0) -> float:
@@ -121,4 +120,6 @@ def run_idle(arguments: argparse.Namespace) -> int:
         print_json(report)
     else:
         print(f"idle for {report.seconds:.0f} s: {report.cpu_percent:.1f} % of one core, {report.pss_mb:.0f} MB PSS")
+        for kind, median in report.request_p50_ms.items():
+            print(f"a single write, durability {kind}: p50 {median} ms")
     return 0

@@ -53,7 +53,7 @@ def register(commands: Commands) -> None:
 
     idle = verbs.add_parser(
         "idle",
-        help="measure the processor time and memory of an idle cluster",
+        help="measure processor time, memory and a single write of an idle cluster",
         examples="""
             barnabas bench idle --seconds 60
         """,
