@@ -125,6 +125,11 @@ class BrokerConfig(msgspec.Struct, frozen=True):
     static_configs: dict[str, str] = {}  # values from the cluster file for configs that can be changed at run time
     coordinators: tuple[str, ...] = ()  # the names of the coordinator actors in the same node
 
+    @property
+    def idle_fetch_wait_ms(self) -> int:
+        """The wait of a follower whose leader gets no writes. A lost answer must not cost it its place in the ISR."""
+        return max(self.fetch_wait_ms, min(4 * self.fetch_wait_ms, self.replica_lag_ms // 5))
+
 
 class HousekeepingTimer(PeriodicTimer, frozen=True):
     """Time for periodic work, once a second: checkpoints, and in-sync replicas that lag."""
@@ -186,6 +191,7 @@ class Broker(Actor):
             self.metadata,
             config.fetch_wait_ms,
             config.fetch_retry_ms,
+            config.idle_fetch_wait_ms,
             config.small_answer_bytes,
             self._failed,
         )

@@ -49,6 +49,10 @@ MAX_DOUBLINGS = 2
 sessions more often. These list every partition, and make the leader even slower.
 """
 
+IDLE_AFTER = 4
+"""After so many requests without a change, the follower lets the leader wait longer. New records are still sent at
+once; only a lost answer is noticed later.
+"""
 
 NEVER = Millis(1 << 62)
 
@@ -68,12 +72,14 @@ class RestTimer(Timer, frozen=True):
 class Fetcher:
     """Fetches from one leader. The owner passes the answers to the replicas, and reports changes of their positions."""
 
-    def __init__(self, me: int, directory_id: str, leader: int, wait_ms: int, retry_ms: int) -> None:
+    def __init__(self, me: int, directory_id: str, leader: int, wait_ms: int, retry_ms: int, idle_wait_ms: int) -> None:
         self.me = me
         self.directory_id = directory_id
         self.leader = leader
         self.wait_ms = wait_ms
         self.retry_ms = retry_ms
+        self._idle_wait_ms = idle_wait_ms
+        self._unchanged = 0  # how many requests in a row listed no partition
         self.copies: dict[Partition, FollowerRole] = {}
         self._timer = FetcherTimer(leader)
         self._session = 0
@@ -172,6 +178,8 @@ class Fetcher:
         forgotten = list(self._forgotten)
         self._forgotten = {}
         self._out.append(request_id)
+        self._unchanged = 0 if wanted else self._unchanged + 1
+        wait_ms = self._idle_wait_ms if self._unchanged >= IDLE_AFTER else self.wait_ms
         fetch = Fetch(
             request_id,
             self.me,
@@ -180,14 +188,14 @@ class Fetcher:
             self._session,
             self._sequence,
             # No waiting at the leader if more partitions have to be listed.
-            0 if self._changed or self._session == 0 else self.wait_ms,
+            0 if self._changed or self._session == 0 else wait_ms,
             wanted,
             forgotten,
         )
         self._sequence += 1
         ctx.send(to, fetch)
         patience = (self.retry_ms << min(self._overdue, MAX_DOUBLINGS)) + ctx.lateness.slack_ms
-        ctx.set_timer(self._timer, self.wait_ms + patience)
+        ctx.set_timer(self._timer, wait_ms + patience)
         return True
 
     def on_timer(self, timer: FetcherTimer | RestTimer, ctx: Context) -> None:

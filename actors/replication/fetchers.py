@@ -35,6 +35,7 @@ class Fetchers:
         metadata: MetadataFollower,
         wait_ms: int,
         retry_ms: int,
+        idle_wait_ms: int,
         small_answer_bytes: int,
         failed: PartitionFailed,
     ) -> None:
@@ -44,6 +45,7 @@ class Fetchers:
         self._metadata = metadata
         self._wait_ms = wait_ms
         self._retry_ms = retry_ms
+        self._idle_wait_ms = idle_wait_ms
         self._small_answer_bytes = small_answer_bytes
         self._failed = failed
         self._by_leader: dict[int, Fetcher] = {}
@@ -54,7 +56,7 @@ class Fetchers:
         """Start to copy a partition from this leader. `poll` sends the request."""
         fetcher = self._by_leader.get(leader)
         if fetcher is None:
-            fetcher = Fetcher(self._me, self._directory_id, leader, self._wait_ms, self._retry_ms)
+            fetcher = Fetcher(self._me, self._directory_id, leader, self._wait_ms, self._retry_ms, self._idle_wait_ms)
             self._by_leader[leader] = fetcher
         fetcher.add(following)
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from random import Random
 
-from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Millis, Timer
+from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Millis, PeriodicTimer, Timer
 from barnabas.actors.messages import VERSION, Envelope, GiveProducerId, PeerGone, Reborn
 from barnabas.actors.node import Effects, Node
 from barnabas.storage.disk import DiskReader, Generation, flush_now
@@ -302,3 +302,19 @@ def test_effects_are_taken_once() -> None:
     scene.ctx.send(Address("n2/a"), ASK)
     assert len(scene.sent()) == 1
     assert scene.sent() == []
+
+
+class Beat(PeriodicTimer, frozen=True):
+    pass
+
+
+def test_a_periodic_timer_reaches_the_ticks_of_the_clock_without_being_late_or_hasty() -> None:
+    for start in range(1_000, 1_250):
+        scene = Scene()
+        now = start
+        for _ in range(2):
+            scene.node.advance(now, now)
+            scene.ctx.set_timer(Beat(), 250)
+            assert now + 125 <= scene.node.deadline <= now + 250
+            now = scene.node.deadline
+        assert now == 1_500

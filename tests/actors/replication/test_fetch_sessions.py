@@ -314,7 +314,7 @@ class Pair:
         grow(copy, words[: len(words) // 2], 0)
         grow(copy, own, 1)
         self.following = FollowerRole(P0, copy, 2, 0, lambda offset: None)
-        self.fetcher = Fetcher(2, "d", 1, 250, 250)
+        self.fetcher = Fetcher(2, "d", 1, 250, 250, 1000)
         self.fetcher.add(self.following)
         self.channel: list[tuple[str, Message]] = []
         self.requests = 0

@@ -26,7 +26,7 @@ class Following:
 
     def __init__(self, *indexes: int) -> None:
         self.ctx = Recording("b2/broker")
-        self.fetcher = Fetcher(2, "directory", 1, wait_ms=250, retry_ms=100)
+        self.fetcher = Fetcher(2, "directory", 1, wait_ms=250, retry_ms=100, idle_wait_ms=1000)
         self.copies: dict[int, FollowerRole] = {}
         self.number = 0
         for index in indexes:

@@ -4,8 +4,11 @@ from collections import Counter
 
 import pytest
 
+from barnabas.actors.clients.commands import SendRecords
+from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.replication.fetch_sessions import HIGH_WATERMARK_DELAY_MS
-from support.cluster_world import NODES, Cluster
+from barnabas.storage.records import Record
+from support.cluster_world import MS, NODES, Cluster
 
 
 class Counting(Cluster):
@@ -32,3 +35,31 @@ def test_followers_learn_the_last_high_watermark_without_another_write(durabilit
     cluster = Cluster(durability=durability).begin()
     cluster.produced(3)
     cluster.until(lambda: all(cluster.replica(name).hw == 3 for name in NODES), HIGH_WATERMARK_DELAY_MS + 10)
+
+
+def test_writes_that_arrive_in_one_turn_share_their_round_trip():
+    cluster = Counting("os").begin()
+    for name in "qrs":
+        cluster.client(name, "producer", ProducerActor(NODES, cluster))
+        cluster.world.start(name)
+
+    def write(word):
+        for name in "qrs":
+            cluster.world.tell(name, "producer", SendRecords("orders", [Record(None, b"x")], [name + word], 0))
+        cluster.until(lambda: all(name + word in cluster.acked for name in "qrs"))
+
+    write("first")
+    cluster.world.pause(cluster.leader(), 30 * MS)
+    cluster.messages.clear()
+    write("second")
+    assert (cluster.messages["Produce"], cluster.messages["Fetched"]) == (3, 2)
+
+
+def test_idle_followers_fetch_once_a_second_and_still_get_a_write_at_once():
+    cluster = Counting("os").begin()
+    cluster.produced()
+    cluster.run(3_000)
+    cluster.messages.clear()
+    cluster.run(10_000)
+    assert cluster.messages["Fetch"] == 2 * 10
+    assert cluster.produced() < 20
