@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-MAX_HASHES = 65_536
+MAX_HASHES = 65_536  # bounds the memory for remembered keys
 
 _M = 0x5BD1E995
 _MASK = 0xFFFFFFFF
