@@ -282,6 +282,13 @@ class Broker(Actor):
 
     def _dispatch(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
+            case HeartbeatReply():
+                self.lifecycle.on_reply(message, ctx, self.metadata.epoch)
+                self.coordinators.leased(self.lifecycle.lease_until, ctx)
+                self.stopping.maybe_finish(ctx)
+            case MetadataUpdate():
+                self._adopt(self.metadata.on_update(message, ctx), ctx)
+                self.lifecycle.on_active_controller(self.metadata.active, ctx)
             case Produce() | Consume() | FindOffsets() | FindEpochEnds():
                 self.cleaner.client_served()
                 if self._ahead.defer_if_newer(sender, message, self.image, ctx):
@@ -291,17 +298,10 @@ class Broker(Actor):
             case Synced():
                 self.followers.on_synced(message, ctx)
                 self.in_sync.propose(ctx)
-            case MetadataUpdate():
-                self._adopt(self.metadata.on_update(message, ctx), ctx)
-                self.lifecycle.on_active_controller(self.metadata.active, ctx)
             case MetadataRange():
                 self._adopt(self.metadata.on_range(message, ctx), ctx)
             case MetadataSnapshot():
                 self._adopt(self.metadata.on_snapshot(message, ctx), ctx)
-            case HeartbeatReply():
-                self.lifecycle.on_reply(message, ctx, self.metadata.epoch)
-                self.coordinators.leased(self.lifecycle.lease_until, ctx)
-                self.stopping.maybe_finish(ctx)
             case PartitionsAltered():
                 self.in_sync.on_altered(message, ctx)
             case Registered():
@@ -345,10 +345,16 @@ class Broker(Actor):
 
     def _dispatch_timer(self, timer: Timer, ctx: Context) -> None:
         match timer:
-            case FetcherTimer() | RestTimer():
-                self.fetchers.on_timer(timer, self.broker_epoch, ctx)
+            case HeartbeatTimer():
+                if self.lifecycle.keeps_frozen_lease(ctx):
+                    self.coordinators.leased(self.lifecycle.lease_until, ctx)
+                self.lifecycle.heartbeat(self.image.end, ctx)
             case FetchSessionTimer():
                 self.followers.sessions.on_timer(timer.replica, ctx)
+            case HousekeepingTimer():
+                self._housekeeping(ctx)
+            case FetcherTimer() | RestTimer():
+                self.fetchers.on_timer(timer, self.broker_epoch, ctx)
             case HighWatermarkTimer():
                 self.followers.sessions.on_hw_timer(ctx)
             case ReadTimer():
@@ -359,10 +365,6 @@ class Broker(Actor):
                 self.cleaner.on_timer(ctx, may_begin=self.retention.trusts_clock(ctx))
             case DeletionTimer():
                 self.deletion.on_timer(timer, ctx)
-            case HeartbeatTimer():
-                if self.lifecycle.keeps_frozen_lease(ctx):
-                    self.coordinators.leased(self.lifecycle.lease_until, ctx)
-                self.lifecycle.heartbeat(self.image.end, ctx)
             case RegisterTimer():
                 self.lifecycle.on_register_timer(ctx)
             case ProposalTimer():
@@ -371,8 +373,6 @@ class Broker(Actor):
                 self.producer_ids.on_timer(self.lifecycle.active, self.broker_epoch, ctx)
             case LookupTimer() | InternalTopicTimer():
                 self.lookup.on_timer(timer, ctx)
-            case HousekeepingTimer():
-                self._housekeeping(ctx)
             case MetadataWaitTimer():
                 self._serve_waiting(timer.number, ctx)
             case RolesTimer():

@@ -134,10 +134,12 @@ class Controller(Actor):
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
-            case Fetch() | Fetched() | Synced() | Vote() | Voted() | BeginEpoch() | EndEpoch():
-                self.raft.on_message(sender, message, ctx)
             case BrokerHeartbeat():
                 self._on_heartbeat(sender, message, ctx)
+                if self.active_epoch is None:
+                    return  # a standby only notes the time
+            case Fetch() | Fetched() | Synced() | Vote() | Voted() | BeginEpoch() | EndEpoch():
+                self.raft.on_message(sender, message, ctx)
             case AlterPartition() | Register() | ReserveProducerIds() | ReportDamage() | AlterReplicaState():
                 self._on_request(sender, message, ctx)
             case AdminRequest() | CreateInternalTopic():
