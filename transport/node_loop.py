@@ -375,11 +375,9 @@ class NodeLoop:
             if idle or self.ended or at - began > TURN_SECONDS:
                 break
         deadline = node.deadline
-        if deadline is not None and not self.ended:
-            now, wall = now_and_wall()
-            if deadline <= now:
-                node.advance(now, wall)
-                at = self._handled(node, at, "timers")
+        if deadline is not None and not self.ended and deadline <= monotonic_ns() // 1_000_000:
+            node.advance(*now_and_wall())
+            at = self._handled(node, at, "timers")
         self._settle(node, sockets, at)
 
     def _settle(self, node: Node, sockets: Sockets, at: float) -> None:

@@ -104,6 +104,12 @@ def send_frames(
     two frames, the message is lost. The remaining frames must still be passed to ZeroMQ, because otherwise ZeroMQ would
     treat the next message as the rest of this one.
     """
+    if len(frames) == 1 and len(frames[0]) < ZERO_COPY:
+        try:
+            send_frame(socket, frames[0], AT_ONCE)
+        except zmq.Again:
+            return None if begun else False
+        return True
     whole = True
     last = len(frames) - 1
     for index, frame in enumerate(frames):

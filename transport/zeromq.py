@@ -39,7 +39,7 @@ from .inbox import Inbox
 from .options import bind, new_context, new_socket
 from .peers import IDLE_SECONDS, Peer
 from .routes import Routes
-from .send_budget import MAX_AGE, Counters, sendable, size_of
+from .send_budget import MAX_AGE, MAX_FRAME, Counters, sendable, size_of
 from .socket_monitor import SocketMonitor
 from .wrong_port import redirected_port
 
@@ -199,7 +199,7 @@ class Sockets:
         """Send a message to an endpoint or a route. It may be delayed or dropped. Call `settle` afterwards."""
         frames = self._codec.encode(envelope)
         size = size_of(frames)
-        if not sendable(frames, size):
+        if size > MAX_FRAME and not sendable(frames, size):
             self.counters.too_large += 1
         elif to.startswith("@"):
             self._reply(to, frames, size)
@@ -295,14 +295,17 @@ class Sockets:
         self._loop.add_reader(line.descriptor, self._woken, line)
         self._touch(line)
         # messages that arrived before `add_reader` may not signal the descriptor
-        self._loop.call_soon(self._woken, line)
+        self._loop.call_soon(self._opened, line)
         return line
 
     def _woken(self, line: _Line) -> None:
+        self._look(line)  # this resets the descriptor, which would otherwise wake the loop for an empty turn
+        if self.readable or self.touched:
+            self._listener.ready()
+
+    def _opened(self, line: _Line) -> None:
         if not self._closed and not line.socket.closed:
-            self._look(line)  # this resets the descriptor, which would otherwise wake the loop for an empty turn
-            if self.readable or self.touched:
-                self._listener.ready()
+            self._woken(line)
 
     def _look(self, line: _Line) -> None:
         events = events_of(line.socket)
@@ -327,7 +330,7 @@ class Sockets:
             self._listener.route_gone(to)
 
     def _ask(self, to: str, frames: list[Buffer], size: int) -> None:
-        line = self._line_to(to)
+        line = self._peers.get(to) or self._line_to(to)
         if line is None or line.peer is None:
             self.counters.unroutable += 1
             return

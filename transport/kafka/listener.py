@@ -216,6 +216,9 @@ class KafkaListener:
             if context.number == number:
                 if type(context) is ShortProduce:
                     self._resume(context, envelope.body)
+                    if not connection.exchanges:  # no other response could share the write
+                        self._replying.pop(connection, None)
+                        connection.flush()
                 else:
                     self.answered(context, envelope.body)
                 return
