@@ -122,12 +122,12 @@ class ProducerStates:
             return SequenceVerdict(
                 SequenceCheck.OUT_OF_ORDER, sentence=f"producer {pid} began epoch {epoch} at sequence {sequence}"
             )
-        for batch in state.batches:
-            if batch.base_sequence == sequence and batch.last_sequence == header.last_sequence:
-                return SequenceVerdict(SequenceCheck.DUPLICATE, batch.base_offset, batch.last_offset, batch.timestamp)
         expected = (state.last_sequence + 1) & MAX_SEQUENCE
         if sequence == expected:
             return _NEW
+        for batch in state.batches:
+            if batch.base_sequence == sequence and batch.last_sequence == header.last_sequence:
+                return SequenceVerdict(SequenceCheck.DUPLICATE, batch.base_offset, batch.last_offset, batch.timestamp)
         return SequenceVerdict(
             SequenceCheck.OUT_OF_ORDER, sentence=f"producer {pid} sent sequence {sequence}, expected {expected}"
         )

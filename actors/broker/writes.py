@@ -41,6 +41,8 @@ THROTTLING_QUOTA_EXCEEDED.
 
 EXPIRY_STEP_MS = 100
 
+_NEW = SequenceCheck.NEW  # access to an enum member is slow
+
 Told = Callable[[Replica, Context], None]
 
 
@@ -163,13 +165,14 @@ class Writes:
         if full:
             return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=FULL, refused=True)
         data = _writable(batch.batch.data)
-        log, rules = replica.log, replica.record_rules
+        log, rules, wall = replica.log, replica.record_rules, ctx.wall
+        settings = log.chain.settings
         try:
-            header = check_incoming(data, min(replica.max_message_bytes, log.settings.max_batch_bytes))
+            header = check_incoming(data, min(replica.max_message_bytes, settings.max_batch_bytes))
             first = self._known(log, header, request, partition, ctx)
             if first is None:  # a duplicate was valid when it was written, even if its timestamps are too old by now
                 validate_batch(
-                    data, header, rules, ctx.wall, compacted=log.settings.compacted, kafka_client=request.kafka_client
+                    data, header, rules, wall, compacted=settings.compacted, kafka_client=request.kafka_client
                 )
         except InvalidBatch as error:
             code = _REFUSALS.get(error.code, ErrorCode.INVALID_RECORD)
@@ -189,7 +192,7 @@ class Writes:
             return ProducedBatch(partition, ErrorCode.THROTTLING_QUOTA_EXCEEDED, reason=reason)
         else:
             try:
-                base, time = log.append(data, replica.leader_epoch, ctx.wall).base_offset, ctx.wall
+                base, time = log.append(data, replica.leader_epoch, wall).base_offset, wall
             except DiskFull as error:
                 return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error), refused=True)
             touched[partition] = replica
@@ -208,10 +211,11 @@ class Writes:
         """Check the sequence of a batch. Return None for a new batch, the first copy for a duplicate, or an error."""
         if header.producer_id < 0:
             return None
-        verdict = log.producers.check(header, log.start, anywhere=request.kafka_client)
+        producers = log.producers
+        verdict = producers.check(header, log.chain.start, anywhere=request.kafka_client)
+        if verdict.check is _NEW and header.producer_id in producers.states:
+            return None
         match verdict.check:
-            case SequenceCheck.NEW if header.producer_id in log.producers.states:
-                return None
             case SequenceCheck.NEW:
                 first = self._refused.admit(partition, header, ctx.now)
                 if first is None and self._perhaps_repeated.holds_back(partition, header, ctx.now):

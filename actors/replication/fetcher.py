@@ -127,12 +127,16 @@ class Fetcher:
         if self._sent.pop(partition, None) is not None:
             self._forgotten[partition] = None
 
+    def accepted(self, partition: Partition) -> None:
+        """The leader has answered without an error, so the pause after its next refusal is short again."""
+        self._refused.pop(partition, None)
+
     def change(self, partition: Partition, *, urgent: bool = False) -> None:
         """The position of a partition has changed: list it in the next request. With `urgent`, do not wait for the
         outstanding one.
         """
         if self._refused:
-            self._refused.pop(partition, None)
+            self.accepted(partition)
         if partition in self.copies:
             self._changed[partition] = None
             self._urgent = self._urgent or urgent

@@ -62,6 +62,8 @@ same time after another broker has failed.
 """
 
 
+_ANY = Incarnation(0)
+
 DEFAULTS = Limits()
 
 LINES = 10
@@ -199,7 +201,7 @@ class KafkaListener:
         if self._said:
             context, actor, message = self._said.popleft()
             sender = f"{context.route}/{context.number}"
-            envelope = Envelope(VERSION, sender, Incarnation(0), actor, Incarnation(0), message)
+            envelope = Envelope(VERSION, sender, _ANY, actor, _ANY, message)
             node.deliver(envelope, context.route, now, wall)
             what = context.header.api.name
         return what
