@@ -108,10 +108,13 @@ class FetchSessions:
             session.given.pop(part.partition, None)
         return session
 
-    def caught_up(self, session: FetchSession, wanted: FetchPartition, hw: int, ctx: Context) -> None:
-        """The new request shows that the follower has all records of a partition, so its log need not be read."""
+    def caught_up(self, session: FetchSession, wanted: FetchPartition, hw: int, log_start: int, ctx: Context) -> None:
+        """The new request shows that the follower has all records of a partition, so its log need not be read.
+
+        It may still lack the high watermark, or the log start of a new leader that has deleted more records.
+        """
         session.ready.pop(wanted.partition, None)
-        if wanted.hw < hw:
+        if wanted.hw < hw or wanted.log_start < log_start:
             self._send_hw_later(session, wanted.partition, ctx)
 
     def appended(self, partition: Partition) -> None:

@@ -66,7 +66,7 @@ class FollowerFetches:
             try:
                 if leading.check(wanted) is None:
                     if wanted.offset == replica.log.chain.end and not replica.damaged:
-                        self.sessions.caught_up(session, wanted, replica.hw, ctx)
+                        self.sessions.caught_up(session, wanted, replica.hw, replica.log.chain.start, ctx)
                     moved = leading.fetched(fetch.replica, fetch.broker_epoch, wanted, ctx.now)
                     self._progressed(replica, leading, fetch.replica, moved, ctx)
             except PARTITION_ERRORS as failure:

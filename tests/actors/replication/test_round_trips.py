@@ -63,3 +63,15 @@ def test_idle_followers_fetch_once_a_second_and_still_get_a_write_at_once():
     cluster.run(10_000)
     assert cluster.messages["Fetch"] == 2 * 10
     assert cluster.produced() < 20
+
+
+def test_followers_learn_the_later_log_start_of_a_new_leader_without_a_write():
+    cluster = Cluster().begin()
+    cluster.produced(3)
+    cluster.until(lambda: all(cluster.replica(name).hw == 3 for name in NODES))
+    [state] = cluster.broker("b1").image.partitions.values()
+    old, new, third = (f"b{broker}" for broker in state.replicas)
+    cluster.replica(new).log.advance_start(2)  # as a leader does that dies before its followers hear of it
+    cluster.world.crash(old)
+    cluster.until(lambda: cluster.leader() == new)
+    cluster.until(lambda: cluster.replica(third).log.start == 2, 500)
