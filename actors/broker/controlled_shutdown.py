@@ -38,13 +38,17 @@ class ControlledShutdown:
 
     def __init__(self, lifecycle: BrokerLifecycle, logs: Replicas, failed: PartitionFailed, patience_ms: int) -> None:
         self.inherited = -1  # the broker epoch in the clean-shutdown file at the start; -1: there was no file
-        self.closed = False  # whether the logs are closed, so that nothing may be appended any more
         self._lifecycle = lifecycle
         self._logs = logs
         self._failed = failed
         self._patience_ms = patience_ms
         self._closed: Generation | None = None  # when everything in the logs is durable; None: they are in use
         self._written: Generation | None = None  # when the clean-shutdown file is durable; None: not written yet
+
+    @property
+    def closed(self) -> bool:
+        """Whether the logs are closed, so that nothing may be appended any more."""
+        return self._closed is not None
 
     def begin(self, metadata_end: int, ctx: Context) -> None:
         """Start the shutdown: ask the controller for permission."""
@@ -67,7 +71,6 @@ class ControlledShutdown:
             return
         self._each(lambda log: log.close_clean(), ctx)
         self._closed = ctx.disk.flush_lazy()  # includes offline replicas: the marker covers all logs
-        self.closed = True
         for replica in self._logs.open.values():
             replica.log.flushed_with(self._closed)
         self.synced(ctx.disk.synced, ctx)

@@ -104,8 +104,7 @@ class Fetchers:
                         self._failed(part.partition, error, ctx)
                     touched.append(part.partition)
                 if not _fetches_after_flush(fetcher, parts, self._small_answer_bytes):
-                    self._request += 1
-                    fetcher.poll(sender, broker_epoch, self._request, ctx)
+                    self._poll(fetcher, broker_epoch, ctx)
         return touched
 
     def _at(self, broker: int) -> Address:
