@@ -13,7 +13,7 @@ State = Literal["running", "paused", "dead"]
 
 
 class ProcessStatus(NamedTuple):
-    """What the operating system knows about a process."""
+    """The start time and the state of a process."""
 
     created: float  # seconds since 1970
     state: State

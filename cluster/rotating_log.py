@@ -29,7 +29,7 @@ class RotatingLog:
         self._handler = _Handler(path, limit, (1, 2) if standard_streams else ())
 
     def write(self, text: str) -> None:
-        """Write whole lines. What finds the disk full is lost: a node must not end because it cannot say something."""
+        """Write whole lines. On a full disk the lines are lost, and the node keeps running."""
         self._handler.handle(makeLogRecord({"msg": text}))
 
     def close(self) -> None:

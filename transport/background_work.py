@@ -34,7 +34,7 @@ class BackgroundWork:
         self._post = post
         self._synced = synced
         self._job_done = job_done
-        # A queue and a plain thread: a future for each flush would cost more than the rest of its code.
+        # A queue and a plain thread: flushes are frequent, and need no future with its locks.
         self._flushes: SimpleQueue[FlushTask | None] = SimpleQueue()
         self._flusher: Thread | None = None  # starts with the first flush
         self._workers = ThreadPoolExecutor(JOB_THREADS, thread_name_prefix="job")

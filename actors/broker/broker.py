@@ -247,7 +247,7 @@ class Broker(Actor):
         self._maybe_register(ctx)
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
-        # The three messages of a write come first. Comparing their types is several times faster than `match`.
+        # The three messages of a write come first, because they are the most frequent.
         if type(message) is Fetch:
             self.followers.on_fetch(sender, message, ctx)
             if self.proposals.waiting:

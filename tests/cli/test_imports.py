@@ -1,4 +1,4 @@
-"""What commands import. Imports take most of the time to the first output."""
+"""Commands import only the modules that they need, because imports take most of the time to the first output."""
 
 import subprocess
 import sys

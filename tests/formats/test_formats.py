@@ -1,4 +1,4 @@
-"""What a released version has written opens in this one, and what was written against it still works.
+"""The data of a released version opens in this one, and programs for that version still work.
 
 Each folder beside this file belongs to a stored format and holds what its last commit recorded (README.md says how).
 The clusters are started with `barnabas up`, as their owners would; only the ports in their files are exchanged, because

@@ -1,4 +1,4 @@
-"""What a coordinator keeps and deletes: offsets and whole groups, and what remains after its term."""
+"""A coordinator keeps and deletes offsets and whole groups, and the next coordinator finds the same state."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What Barnabas refuses for good reaches the user of a real client: the client gives up, and names the reason."""
+"""A permanent refusal reaches the user of a real client: the client gives up, and names the reason."""
 
 import asyncio
 from collections.abc import Iterator
