@@ -81,13 +81,20 @@ class Timer(msgspec.Struct, frozen=True):
 
 
 TICK_MS = 250
+IDLE_TICK_MS = 2 * TICK_MS
+
+
+def idle_interval_ms(interval_ms: int, most_ms: int = IDLE_TICK_MS) -> int:
+    """Return the interval of a heartbeat while nothing changes: up to twice as long, if `most_ms` allows it."""
+    return max(interval_ms, min(2 * interval_ms, most_ms, IDLE_TICK_MS))
 
 
 class PeriodicTimer(Timer, frozen=True):
     """Base class of timers that run again and again in an idle cluster, and may fire after half of their delay.
 
-    If the delay is a multiple of `TICK_MS`, the node shortens it until the timer fires at such multiples of the clock.
-    So the nodes of a machine wake up together, a few times a second. Waking up costs more than a heartbeat does.
+    If the delay is a multiple of `IDLE_TICK_MS` or `TICK_MS`, the node shortens it until the timer fires at such
+    multiples of the clock. So the idle nodes of a machine wake up together, twice a second. Waking up costs more than a
+    heartbeat does.
     """
 
     periodic: ClassVar[bool] = True

@@ -27,6 +27,7 @@ from ..storage.forwarding import forwarded
 from ..storage.jobs import Job
 from .controlled_time import ControlledTime
 from .kernel import (
+    IDLE_TICK_MS,
     TICK_MS,
     Actor,
     Address,
@@ -105,7 +106,8 @@ class _Context(Context):
         if earlier := self._timers.get(timer):
             earlier[3] = None
         if timer.periodic and not delay_ms % TICK_MS:
-            delay_ms -= min(node.now % TICK_MS, delay_ms // 2)
+            tick_ms = TICK_MS if delay_ms % IDLE_TICK_MS else IDLE_TICK_MS
+            delay_ms -= min(node.now % tick_ms, delay_ms // 2)
         node._sequence += 1
         entry = self._timers[timer] = [node.now + delay_ms if delay_ms > 0 else node.now, node._sequence, self, timer]
         heappush(node._heap, entry)

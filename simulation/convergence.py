@@ -33,7 +33,7 @@ L2_S = 8.0
 old session of 3 s has expired.
 """
 L3_S = 3.0
-"""Seconds. Heartbeats are sent every 250 ms, and the next one reveals a missing update. But the metadata may change
+"""Seconds. The next heartbeat reveals a missing update within 500 ms. But the metadata may change
 again in the meantime.
 """
 

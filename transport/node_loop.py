@@ -55,6 +55,7 @@ from .zeromq import Sockets
 TURN_MESSAGES = 64
 TURN_SECONDS = 0.005
 SLOW_SECONDS = 0.020
+EARLY_MS = 100  # an alarm that is so early is set again, because it would wake an idle node for nothing
 # After a graceful end, ZeroMQ may still have the last replies, and needs this time to pass them to the kernel.
 LINGER_MS = 100
 
@@ -397,7 +398,7 @@ class NodeLoop:
         if self._elsewhere is not None:
             self._elsewhere.flush()
         deadline = node.deadline
-        if deadline is not None and deadline < self._alarm_at:
+        if deadline is not None and not self._alarm_at <= deadline < self._alarm_at + EARLY_MS:
             self._set_alarm(deadline)
 
     def _carry_out(self, node: Node) -> None:
@@ -439,8 +440,8 @@ class NodeLoop:
     # --- Timers ---
 
     def _set_alarm(self, deadline: Millis) -> None:
-        """Set one alarm for the next timer. The alarm is never late. It may be early: if a timer is cancelled, the old
-        alarm stays.
+        """Set one alarm for the next timer. The alarm is never late. If a timer is cancelled, the old alarm stays
+        unless it is `EARLY_MS` too early.
         """
         if self._loop is None or self.ended is not None:
             return

@@ -465,6 +465,7 @@ class Broker(Actor):
         if self.lifecycle.fenced and self.image.may_lead(self.me):
             # Just unfenced: renew the lease at once, since the controller may soon make this broker a leader.
             self.lifecycle.heartbeat(self.image.end, ctx)
+        self.lifecycle.on_metadata(self.image.end, self.image.controller_epoch, ctx)
         self.lookup.adopted(ctx)
         self._apply_pending_roles(ctx)
         self._serve_waiting(None, ctx)

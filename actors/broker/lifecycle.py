@@ -7,6 +7,8 @@ the active controller renews the lease. The lease ends 300 ms before the session
 time at which the broker *sent* the answered heartbeat. So after a pause or a network partition, the broker stops
 serving before another leader is elected. The safety of the data never depends on the lease. It prevents outdated reads,
 and reduces the number of records that are lost with acks=1.
+
+While the metadata does not change and answers come promptly, the broker leaves out every second heartbeat.
 """
 
 from __future__ import annotations
@@ -17,13 +19,16 @@ from typing import Literal
 
 from ...storage.disk import Generation
 from ..errors import ErrorCode
-from ..kernel import Context, Millis, PeriodicTimer, Timer, address
+from ..kernel import Context, Millis, PeriodicTimer, Timer, address, idle_interval_ms
 from ..messages import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
 
 LOGS_PER_MS = 10
 """How many logs in the registration add one millisecond to the wait for an answer. The controller needs time for
 thousands of logs, and an earlier repetition would only add work.
 """
+
+PROMPT_MS = 50  # a later answer to a heartbeat shows a busy machine or a slow network
+BEATS_PER_LEASE = 5  # an idle broker renews its lease at least so often
 
 State = Literal["recovering", "registering", "running", "stopping"]
 
@@ -74,6 +79,10 @@ class BrokerLifecycle:
         self._sequence = 0
         self._answered = 0  # the last heartbeat that an active controller has answered
         self._sent: OrderedDict[int, Millis] = OrderedDict()
+        self._metadata_end = -1  # in the last heartbeat
+        self._unchanged = False  # the metadata is the same as at the last two heartbeats
+        self._idle = False  # the next heartbeat is postponed
+        self._controller_epoch = -1  # at the last change of the metadata
 
     def holds_lease(self, now: Millis) -> bool:
         """Whether this broker may serve as a leader now."""
@@ -169,6 +178,8 @@ class BrokerLifecycle:
         """Send a heartbeat to all controllers."""
         if self.state not in ("running", "stopping"):
             return
+        self._unchanged, self._metadata_end = metadata_end == self._metadata_end, metadata_end
+        self._idle = False
         self._sequence += 1
         self._sent[self._sequence] = ctx.now
         while len(self._sent) > 64:
@@ -186,6 +197,15 @@ class BrokerLifecycle:
             ctx.send(address(endpoint, "controller"), beat)
         ctx.set_timer(HeartbeatTimer(), self.heartbeat_ms)
 
+    def on_metadata(self, metadata_end: int, controller_epoch: int, ctx: Context) -> None:
+        """The metadata has changed. Send a heartbeat at once if it was postponed: a stopping broker may wait for it.
+        Also send one to a new active controller, because the election has used up a part of the lease.
+        """
+        elected, self._controller_epoch = controller_epoch != self._controller_epoch, controller_epoch
+        self._unchanged = False
+        if (self._idle or elected) and metadata_end != self._metadata_end:
+            self.heartbeat(metadata_end, ctx)
+
     def on_reply(self, reply: HeartbeatReply, ctx: Context, newest_epoch: int = -1) -> None:
         """Handle the answer to a heartbeat. Only the active controller renews the lease, counted from the time of the
         heartbeat.
@@ -202,6 +222,15 @@ class BrokerLifecycle:
         if not reply.fenced:
             self.lease_until = max(self.lease_until, Millis(sent + self.lease_ms))
         self.may_stop = reply.may_stop
+        prompt = reply.sequence == self._sequence and ctx.now - sent <= PROMPT_MS
+        if prompt and self._unchanged and not self.fenced and self.state == "running":
+            self._postpone(ctx)
+
+    def _postpone(self, ctx: Context) -> None:
+        interval_ms = idle_interval_ms(self.heartbeat_ms, self.lease_ms // BEATS_PER_LEASE)
+        if interval_ms > self.heartbeat_ms:
+            self._idle = True
+            ctx.set_timer(HeartbeatTimer(), interval_ms)
 
     def stop(self) -> None:
         """Start a controlled shutdown: the next heartbeats ask the controller to move all leaderships away."""

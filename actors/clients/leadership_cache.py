@@ -33,6 +33,7 @@ from typing import NamedTuple
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Timer, address
 from ..messages import (
+    SILENCE_MS,
     VERSION,
     BrokerPlace,
     FetchLeadership,
@@ -45,8 +46,6 @@ from ..messages import (
 )
 from .commands import Failure, Why
 
-HEARTBEAT_MS = 250
-SILENCE_MS = 2 * HEARTBEAT_MS
 MOST_SILENCE_MS = 4_000  # so that a client without broadcasts still learns of new leaders
 JITTER_MS = 50
 SUCCESSION_JITTER_MS = 1_000
@@ -60,7 +59,7 @@ class FetchDue(Timer, frozen=True):
 
 
 class Silence(Timer, frozen=True):
-    """There was no broadcast for two heartbeat intervals or longer."""
+    """There was no broadcast for `SILENCE_MS` or longer."""
 
 
 class Leader(NamedTuple):

@@ -22,7 +22,7 @@ from __future__ import annotations
 from ...storage.disk import Generation
 from ..errors import ErrorCode
 from ..events import ControllerElected, ControllerResigned
-from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
+from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer, idle_interval_ms
 from ..messages import (
     AlterPartition,
     AlterReplicaState,
@@ -116,6 +116,7 @@ class Controller(Actor):
         self._file = ClusterDefaults(
             config.default_partitions, config.default_replication, dict(config.default_configs)
         )
+        self._idle = False  # nothing was broadcast since the last heartbeat, so the next one comes later
         self._armed = False  # the session timer is set
         self._late = False  # the session timer was late the last time
 
@@ -175,7 +176,8 @@ class Controller(Actor):
                         self.decisions.submit(question, ctx)
                 case BroadcastTimer() if self.publisher is not None:
                     self.publisher.heartbeat(ctx)
-                    ctx.set_timer(BroadcastTimer(), self.config.heartbeat_ms)
+                    ctx.set_timer(BroadcastTimer(), idle_interval_ms(self.config.heartbeat_ms))
+                    self._idle = True
                 case _:
                     pass  # WriteQueueTimer: only the call of `_advance` is needed
         self._advance(ctx)
@@ -330,6 +332,9 @@ class Controller(Actor):
         assert self.image.end <= self.raft.hw, f"applied up to {self.image.end}, committed up to {self.raft.hw}"
         if self.publisher is not None:
             self.publisher.applied(data, applied, ctx)
+            if self._idle:  # a receiver that misses this change must notice it soon
+                self._idle = False
+                ctx.set_timer(BroadcastTimer(), self.config.heartbeat_ms)
         self.decisions.committed(self.image.end, ctx)
         return True
 
@@ -368,7 +373,7 @@ class Controller(Actor):
         ctx.cancel_timer(BroadcastTimer())
         ctx.cancel_timer(PeriodicTaskTimer())
         ctx.cancel_timer(BrokerSessionTimer())
-        self._armed = self._late = False
+        self._idle = self._armed = self._late = False
         dropped = self.decisions.fail_all(ctx)
         cause = (
             "another controller leads the quorum"

@@ -10,7 +10,7 @@ actor takes a leader epoch or a broker epoch from a message of another actor: on
 """
 
 from ..errors import ErrorCode
-from ..kernel import Incarnation, Message, Payload
+from ..kernel import IDLE_TICK_MS, TICK_MS, Incarnation, Message, Payload
 from .admin import AdminDone as AdminDone
 from .admin import AlterConfigs as AlterConfigs
 from .admin import ConfigsDescribed as ConfigsDescribed
@@ -278,7 +278,7 @@ class Registered(Message, frozen=True):
 
 
 class BrokerHeartbeat(Message, frozen=True):
-    """A broker sends this to all controllers every 250 ms. `metadata_offset` is the end of the metadata that it has
+    """A broker sends this to all controllers regularly. `metadata_offset` is the end of the metadata that it has
     applied.
 
     `answered` is the newest heartbeat for which it has received an answer; 0: none yet, -1: not reported.
@@ -393,6 +393,7 @@ class ProducerIdsReserved(Message, frozen=True):
 
 TOPIC_METADATA = "M"
 TOPIC_LEADERSHIP = "L"
+SILENCE_MS = IDLE_TICK_MS + TICK_MS  # after so long without a broadcast, a subscriber has missed one
 
 
 class MetadataUpdate(Message, frozen=True):

@@ -1,7 +1,7 @@
 """Follows the metadata broadcast, so that a broker knows all decisions of the controllers.
 
-Broadcast messages may be lost, late, duplicated or reordered. The image still reaches the state of the log, at most two
-heartbeat intervals and one round trip later:
+Broadcast messages may be lost, late, duplicated or reordered. The image still reaches the state of the log, at most
+`SILENCE_MS` and one round trip later:
 
 - A message that continues the image is applied; parts that are already known are skipped. A message that comes too
   early is kept.
@@ -27,7 +27,7 @@ from collections.abc import Mapping
 from ...storage.records import InvalidBatch
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Payload, Timer, address, node_of
-from ..messages import FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate, Partition
+from ..messages import SILENCE_MS, FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate, Partition
 from .broker_configs import ALL_BROKERS
 from .codec import decode_batches
 from .image import MetadataImage
@@ -43,8 +43,6 @@ from .records import (
 from .snapshot import BadSnapshot
 from .snapshot_pieces import SnapshotPieces
 
-HEARTBEAT_MS = 250
-SILENCE_MS = 2 * HEARTBEAT_MS
 JITTER_MS = 50
 RETRY_MS = 250
 MAX_EARLY = 4096  # broadcasts that are kept behind a gap; more are dropped, and fetched later
@@ -59,7 +57,7 @@ class MetadataFetchLost(Timer, frozen=True):
 
 
 class MetadataSilence(Timer, frozen=True):
-    """There was no broadcast for two heartbeat intervals."""
+    """There was no broadcast for `SILENCE_MS`."""
 
 
 class MetadataFollower:

@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from ...storage.settings import LogSettings
-from ..kernel import PeriodicTimer, Timer
+from ..kernel import PeriodicTimer, Timer, idle_interval_ms
 
 Role = Literal["recovering", "unattached", "following", "prospective", "candidate", "leading"]
 
@@ -33,6 +33,11 @@ class RaftConfig(msgspec.Struct, frozen=True):
     settings: LogSettings = LogSettings(segment_bytes=64 << 20)
     fetch_timeout_ms: int = 1_500  # how long a known leader may be silent; at least `election_min_ms`
     pre_vote_at_start: bool = False  # the voters probably start together, so there is no leader to wait for
+
+    @property
+    def idle_fetch_wait_ms(self) -> int:
+        """The wait of a fetch after an empty answer. If it is lost, the fetch timeout leaves time to repeat it."""
+        return idle_interval_ms(self.fetch_wait_ms, self.fetch_timeout_ms // 3)
 
     @property
     def confirmed_ms(self) -> int:

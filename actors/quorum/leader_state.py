@@ -66,7 +66,8 @@ class LeaderState:
     def unaware(self, now: Millis) -> list[int]:
         """Return the voters to which the leader must announce this epoch (again)."""
         others = [voter for voter in sorted(self.config.voters) if voter != self.config.id]
-        return [v for v in others if v not in self._heard or now - self._heard_at(v) > self.config.election_min_ms]
+        absent = [voter for voter in others if voter not in self._delayed]
+        return [v for v in absent if v not in self._heard or now - self._heard_at(v) > self.config.election_min_ms]
 
     def _heard_at(self, voter: int) -> Millis:
         return self._heard.get(voter, self._leading.since)
@@ -110,7 +111,10 @@ class LeaderState:
         """Answer the fetch that was just handled, or let it wait."""
         delayed = self._delayed.get(voter)
         if delayed is not None and not self.answer(voter, hw, ctx):
-            ctx.set_timer(ParkedTimer(voter), max(0, min(delayed.fetch.max_wait_ms, self.config.fetch_wait_ms)))
+            ctx.set_timer(ParkedTimer(voter), self._wait_ms(delayed.fetch))
+
+    def _wait_ms(self, fetch: Fetch) -> int:
+        return max(0, min(fetch.max_wait_ms, self.config.idle_fetch_wait_ms))
 
     def answer_all(self, hw: int, ctx: Context) -> None:
         """Answer the waiting fetches for which there are new records or a new high watermark."""
@@ -133,7 +137,9 @@ class LeaderState:
             return True
         if self.log.end > wanted.offset:
             records = Payload(self.log.read(wanted.offset, MAX_FETCH_BYTES, limit=self.log.end))
-        self._heard[voter] = ctx.now
+        # The longer wait of an idle voter does not count, or a leader that is cut off would renew leases for longer.
+        longer_ms = max(0, self._wait_ms(delayed.fetch) - self.config.fetch_wait_ms)
+        self._heard[voter] = max(self._heard[voter], Millis(ctx.now - longer_ms))
         self._reply(delayed.sender, delayed.fetch, self._part(ErrorCode.NONE, hw=hw, records=records), ctx)
         return True
 

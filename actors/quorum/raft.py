@@ -87,6 +87,7 @@ class Raft:
         self._following: FollowerRole | None = None
         self._fetch_id = 0
         self._asking: int | None = None  # the id of the unanswered fetch
+        self._wait_ms = config.fetch_wait_ms  # how long the leader may delay the last fetch
         self._unasked = False  # a fetch must be sent as soon as the truncation of the log is durable
         self._told_durable = 0  # the end of the durable log that was last reported to the leader
         self._records = QuorumLog(config.settings)
@@ -424,7 +425,7 @@ class Raft:
         """Whether there is a working leader, so that this voter refuses pre-votes."""
         if self.role == "leading":
             return True
-        recently = self.config.election_min_ms + ctx.lateness.slack_ms
+        recently = self.config.election_min_ms + self._wait_ms - self.config.fetch_wait_ms + ctx.lateness.slack_ms
         return self.leader >= 0 and not self._suspect and ctx.now - self._heard_at < recently
 
     def _on_voted(self, reply: Voted, ctx: Context) -> None:
@@ -481,7 +482,7 @@ class Raft:
         if silent and not ctx.time.suspends(limit, ctx.now):
             self._unattach(self.epoch, ctx, f"controllers {silent} sent no fetch for {limit} ms")
             return
-        ctx.set_timer(LeaderTimer(), max(self.config.retry_ms, 0 if unaware else self.config.fetch_wait_ms))
+        ctx.set_timer(LeaderTimer(), max(self.config.retry_ms, 0 if unaware else self.config.idle_fetch_wait_ms))
 
     def _advance_hw(self, ctx: Context) -> None:
         assert self._term is not None
@@ -519,7 +520,7 @@ class Raft:
 
     # --- Following ---
 
-    def _fetch(self, ctx: Context) -> None:
+    def _fetch(self, ctx: Context, *, idle: bool = False) -> None:
         following = self._following
         if following is None or self._asking is not None or self.leader < 0:
             return
@@ -531,9 +532,10 @@ class Raft:
         self._fetch_id += 1
         self._asking = self._fetch_id
         self._told_durable = wanted.durable
-        fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self.config.fetch_wait_ms, [wanted])
+        self._wait_ms = self.config.idle_fetch_wait_ms if idle else self.config.fetch_wait_ms
+        fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self._wait_ms, [wanted])
         self._send(self.leader, fetch, ctx)
-        ctx.set_timer(FetchTimer(), self.config.fetch_wait_ms + self.config.retry_ms + ctx.lateness.slack_ms // 2)
+        ctx.set_timer(FetchTimer(), self._wait_ms + self.config.retry_ms + ctx.lateness.slack_ms // 2)
 
     def _on_fetched(self, answer: Fetched, ctx: Context) -> None:
         following = self._following
@@ -564,6 +566,7 @@ class Raft:
         self._behind = False
         self._become("following", ctx)
         self._on_leader_contact(ctx)
+        idle = part.records is None and part.hw == self.hw == self.log_end
         if part.diverging is not None:
             assert self.log is not None
             following.diverged(*part.diverging)
@@ -572,7 +575,7 @@ class Raft:
         else:
             following.append_fetched(part)
             self.hw = max(self.hw, following.hw)
-        self._fetch(ctx)
+        self._fetch(ctx, idle=idle)
 
     def _on_begin_epoch(self, message: BeginEpoch, ctx: Context) -> None:
         voter = self.voters.get(message.leader)

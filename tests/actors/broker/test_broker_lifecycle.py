@@ -221,3 +221,17 @@ def test_a_controller_that_was_replaced_renews_no_lease() -> None:
     assert not life.member.holds_lease(life.ctx.now)
     life.member.on_reply(HeartbeatReply(1, ErrorCode.NONE, 2, fenced=False, controller_epoch=4), life.ctx, 4)
     assert life.member.holds_lease(life.ctx.now)
+
+
+def test_a_heartbeat_is_postponed_only_after_an_answer_and_until_the_metadata_changes() -> None:
+    life = Life().run()
+    life.member.on_metadata(0, 1, life.ctx)
+    life.member.heartbeat(0, life.ctx)
+    usual = life.ctx.timers[HeartbeatTimer()]
+    life.reply(2)
+    assert life.ctx.timers[HeartbeatTimer()] == usual + 250
+    life.ctx.sent.clear()
+    life.member.on_metadata(5, 1, life.ctx)
+    assert [beat.metadata_offset for beat in life.ctx.drain(BrokerHeartbeat)] == [5, 5, 5]
+    life.reply(3)
+    assert life.ctx.timers[HeartbeatTimer()] == usual

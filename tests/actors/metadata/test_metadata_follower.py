@@ -171,7 +171,7 @@ def test_silence_is_a_gap() -> None:
     log = Log()
     owner = following(log)
     log.more()
-    owner.ctx.sleep(550, owner)
+    owner.ctx.sleep(800, owner)
     owner.answer(log)
     assert owner.follower.image.end == log.image.end
 
