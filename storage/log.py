@@ -5,7 +5,7 @@
         leader-epoch-checkpoint     see `leader_epochs`
         log-start                   the log start offset, once it is not 0
         %020d.log .index .timeindex see `segment`; these files exist from the first record on
-        %020d.producers             see `producer_state`; written at each roll and every 64 MiB
+        %020d.producers             see `producer_state`; written at each roll and every 64 MiB ("os": 1 GiB)
 
 A write reaches the operating system at once and is durable after a flush. Every change returns a generation, and
 `synced` moves `durable_end`. With durability "os", an append requests no flush, except for the first one after a
@@ -67,6 +67,9 @@ from .uuids import format_uuid
 __all__ = ["Appended", "CorruptLog", "Log", "LogSettings", "OffsetNotInLog", "encode_metadata"]
 
 FOLLOWER_CACHE_BYTES = 64 << 10  # a follower does not copy larger appends to its cache: it is seldom read
+# With durability "os" a snapshot also flushes the log, which delays acknowledgements. So there a byte
+# counts this many times less towards the next snapshot.
+LAZY_SNAPSHOT_DIVISOR = 16
 LAZY_ENTRIES = 64  # the number of index entries to write at a time
 
 
@@ -351,7 +354,8 @@ class Log:
             segment.note(header)
             self._snapshots.producers.apply(header)
         chain.end = end = segment.end
-        self._since_snapshot += size + chain.settings.batch_cost * len(headers)
+        counted = size // LAZY_SNAPSHOT_DIVISOR if self.lazy else size
+        self._since_snapshot += counted + chain.settings.batch_cost * len(headers)
         self.bytes_in += size
         if not self.lazy:
             self._unsynced.append((generation, end))

@@ -353,6 +353,14 @@ def test_what_is_read_after_a_crash_does_not_grow_with_the_log(durability: Liter
     assert read[1] < 2 * read[0]
 
 
+def test_with_durability_os_a_log_is_flushed_after_sixteen_snapshot_intervals() -> None:
+    disk, log = fresh(LogSettings(durability="os", snapshot_interval=1_000, batch_cost=0))
+    while not log.recovery_point and log.bytes_in < 30_000:
+        log.append(batch(1), 1, 0)
+        flush(disk, log)
+    assert 16_000 <= log.bytes_in < 21_000
+
+
 def test_a_log_that_was_not_closed_is_not_read_twice() -> None:
     disk, log = fresh(LogSettings())
     for _ in range(2000):
