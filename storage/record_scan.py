@@ -3,7 +3,8 @@ every consumer of its partition, and its CRC proves only that the producer has s
 
 The scan reads every length and skips every key and value. That is still a loop in Python for each record. So where
 consecutive records have the same lengths, the loop checks only the first one. The others then form a table with one
-record in each row, and slices with a step compare its columns of lengths with the first row.
+record in each row, and slices with a step compare its columns of lengths with the first row. A producer's next
+batch usually has the same lengths, so their layout is remembered, and then the loop checks no record at all.
 """
 
 from __future__ import annotations
@@ -11,10 +12,14 @@ from __future__ import annotations
 from functools import cache
 from typing import NamedTuple
 
+import msgspec
+
 from .records import InvalidBatch, long_varint, varint
 
-SHORTEST_RUN = 16  # of records with the same lengths; the loop is faster for fewer
+SHORTEST_RUN = 4  # of records with the same lengths; the loop is faster for fewer
+_LONG_RUN = 16
 _MISSES = 3  # after so many shorter runs, the loop checks the rest of the batch
+_REMEMBERED = 64  # the most layouts to remember, and the most fixed bytes of each
 _DELTAS = ((0, 64), (64, 8192), (8192, 16384))  # offset deltas of one, two and three bytes, as far as runs are tried
 _NOT_NEGATIVE = (bytes(range(0, 128, 2)), bytes(range(128, 256, 2)))  # first bytes of a varint: its last, or not
 
@@ -31,6 +36,20 @@ class Scan(NamedTuple):
     keyless: bool  # a record has no key
 
 
+class _Layout(msgspec.Struct, frozen=True):
+    """The form of a valid record. Positions count from its start."""
+
+    size: int
+    stamp_at: int
+    delta_at: int
+    allowed: list[tuple[int, bytes]]  # positions, with the values that a record of this form may have there
+    stamp_base: int  # the timestamp is this plus half of its first byte
+    keyless: bool
+
+
+_layouts: dict[tuple[int, int], _Layout] = {}  # by the first byte of the record and the width of its offset delta
+
+
 def scan_records(body: bytes, count: int) -> Scan:
     """Check that `body` consists of `count` records, at least one, with consecutive offsets. Raises InvalidBatch."""
     stamps: set[int] = set()
@@ -38,15 +57,14 @@ def scan_records(body: bytes, count: int) -> Scan:
     keyless = False
     try:
         while number < count:
-            rest = count - number <= SHORTEST_RUN or misses >= _MISSES or number >= _DELTAS[-1][1]
-            start, stop = position, count if rest else number + 1
-            position, without_key = _walk(body, position, range(number, stop), stamps)
+            if count - number < SHORTEST_RUN or misses >= _MISSES or number >= _DELTAS[-1][1]:
+                position, without_key = _walk(body, position, range(number, count), stamps)
+                rows = count - number
+            else:
+                rows, position, without_key = _run(body, position, range(number, count), stamps)
+                misses += rows < _LONG_RUN
             keyless |= without_key
-            if not rest:
-                rows = _run(body, start, position - start, range(number, count), stamps)
-                position, stop = start + rows * (position - start), number + rows
-                misses += rows < SHORTEST_RUN
-            number = stop
+            number += rows
     except IndexError:
         position = len(body) + 1
     if position > len(body):
@@ -125,49 +143,61 @@ def _after_headers(body: bytes, at: int) -> int:
     return at
 
 
-def _run(body: bytes, start: int, size: int, numbers: range, stamps: set[int]) -> int:
-    """Return how many records have the same lengths as the valid one at `start`, including it. Add the extremes of
-    their timestamps to `stamps`.
+def _run(body: bytes, start: int, numbers: range, stamps: set[int]) -> tuple[int, int, bool]:
+    """Check the record at `start`, and those after it that have the same lengths. Return their number, and the same as
+    `_walk`.
     """
-    if body[start : start + SHORTEST_RUN * size : size].count(body[start]) < SHORTEST_RUN:
-        return 1
-    stamp_at, delta_at, width, fixed = _layout(body, start, start + size)
-    if width != len(varint(numbers.start)) or body[stamp_at] & 1:
-        return 1
-    first, stop = _DELTAS[width - 1]
-    rows = min(len(numbers), stop - numbers.start, (len(body) - start) // size)
-    allowed = [(at, body[at : at + 1]) for at in fixed]
-    for at, values in (*allowed, (stamp_at, _NOT_NEGATIVE[body[stamp_at] >> 7])):
-        column = body[at : start + rows * size : size]
+    width = 1 + (numbers.start >= _DELTAS[1][0]) + (numbers.start >= _DELTAS[2][0])
+    layout = _layouts.get((body[start], width))
+    if layout is None or not (rows := _matching(body, start, layout, width, numbers, stamps)):
+        end, keyless = _walk(body, start, numbers[:1], stamps)
+        size = end - start
+        alike = body[start : start + SHORTEST_RUN * size : size].count(body[start]) == SHORTEST_RUN
+        layout = _layout(body[start:end], width, keyless=keyless) if alike else None
+        if layout is None or not (rows := _matching(body, start, layout, width, numbers, stamps)):
+            return 1, end, keyless
+        if len(_layouts) >= _REMEMBERED:
+            _layouts.clear()
+        if len(layout.allowed) <= _REMEMBERED:
+            _layouts[body[start], width] = layout
+    return rows, start + rows * layout.size, layout.keyless
+
+
+def _matching(body: bytes, start: int, layout: _Layout, width: int, numbers: range, stamps: set[int]) -> int:
+    """Return how many records from `start` on have this layout. Add their timestamps to `stamps`."""
+    size, (first, stop) = layout.size, _DELTAS[width - 1]
+    end = start + size * min(len(numbers), stop - numbers.start, (len(body) - start) // size)
+    for at, values in layout.allowed:
+        column = body[start + at : end : size]
         if column.translate(None, values):
-            rows -= len(column.lstrip(values))
-    end = start + rows * size
-    for at, expected in enumerate(_delta_columns(width), delta_at):
+            end -= size * len(column.lstrip(values))
+    for at, expected in enumerate(_delta_columns(width), start + layout.delta_at):
         if not expected.startswith(body[at:end:size], numbers.start - first):
-            return 1
+            return 0
     # The timestamps differ only in their first byte, which has their lowest six bits.
-    others = set(body[stamp_at:end:size].translate(None, body[stamp_at : stamp_at + 1]))
-    if others:
-        base = long_varint(body, stamp_at)[0] - (body[stamp_at] >> 1)
-        stamps.update((base + (min(others) >> 1), base + (max(others) >> 1)))
-    return rows
+    column = body[start + layout.stamp_at : end : size]
+    while column:
+        stamps.add(layout.stamp_base + (column[0] >> 1))
+        column = column.translate(None, column[:1])
+    return (end - start) // size
 
 
-def _layout(body: bytes, start: int, end: int) -> tuple[int, int, int, list[int]]:
-    """Return, for a valid record, the positions of timestamp and offset delta, the width of that delta, and the
-    positions of the bytes that must be equal in a run.
-    """
-    stamp_at = long_varint(body, start)[1] + 1
-    delta_at = long_varint(body, stamp_at)[1]
-    at = key_at = long_varint(body, delta_at)[1]
-    fixed = [*range(start, stamp_at - 1), *range(stamp_at + 1, delta_at)]
+def _layout(record: bytes, width: int, *, keyless: bool) -> _Layout | None:
+    """Return the layout of a valid record. None if its timestamp is negative, or its offset delta has another width."""
+    stamp_at = long_varint(record, 0)[1] + 1
+    stamp, delta_at = long_varint(record, stamp_at)
+    at = long_varint(record, delta_at)[1]
+    if at - delta_at != width or stamp < 0:
+        return None
+    fixed = [*range(stamp_at - 1), *range(stamp_at + 1, delta_at)]
     field = 0
-    while at < end:
-        length, after = long_varint(body, at)
+    while at < len(record):
+        length, after = long_varint(record, at)
         fixed += range(at, after)
         field += 1
         at = after if field == 3 or length < 0 else after + length  # the third number counts the headers
-    return stamp_at, delta_at, key_at - delta_at, fixed
+    allowed = [*((at, record[at : at + 1]) for at in fixed), (stamp_at, _NOT_NEGATIVE[record[stamp_at] >> 7])]
+    return _Layout(len(record), stamp_at, delta_at, allowed, stamp - (record[stamp_at] >> 1), keyless)
 
 
 @cache

@@ -26,7 +26,7 @@ def some_batch(random: Random) -> bytes:
         key, value = (random.choice((None, b"", b"ab", b"ab", bytes(70))) for _ in range(2))
         headers = random.choice(((), (), (("", None),), (("", b"x"), ("", bytes(64)))))
         steps = random.choice(((0,), (0, 0, 1), (0, 3), (-1, 1), (-900, 9000)))
-        for _ in range(random.choice((1, 20, 90))):
+        for _ in range(random.choice((1, 5, 20, 90))):
             time += random.choice(steps)
             records.append(Record(key, value, headers, time))
     return encode_batch(records)
@@ -34,7 +34,7 @@ def some_batch(random: Random) -> bytes:
 
 def test_the_scan_agrees_with_the_decoder_on_intact_and_damaged_batches() -> None:
     random, verdicts = Random(1), []
-    for _ in range(150):
+    for _ in range(200):
         data = some_batch(random)
         header = parse_header(data)
         for changes in (0, 1, 1, 1, 1, 1, 1, 2):
@@ -60,8 +60,12 @@ def test_the_scan_agrees_with_the_decoder_on_intact_and_damaged_batches() -> Non
 def test_records_with_equal_lengths_are_not_walked(
     count: int, one_by_one: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(record_scan, "_layouts", {})
     walked, walk = [], record_scan._walk
     monkeypatch.setattr(record_scan, "_walk", lambda *given: walked.extend(given[2]) or walk(*given))
     data = encode_batch([Record(b"k", b"v", (("h", b"1"),), number // 1000) for number in range(count)])
     assert scan_records(data[HEADER_SIZE:], count) == Scan(0, (count - 1) // 1000, False)
     assert len(walked) == one_by_one
+    walked.clear()
+    assert scan_records(data[HEADER_SIZE:], count) == Scan(0, (count - 1) // 1000, False)
+    assert len(walked) == one_by_one - 3, "the three layouts are remembered"
