@@ -27,6 +27,7 @@ from ..storage.flush import System
 from ..storage.real_disk import RealDisk
 from ..transport.errors import PortTaken, TransportError
 from ..transport.node_loop import GRACEFUL, Ended, Ending, NodeLoop
+from .allocator import keep_freed_memory
 from .assembly import BROKER, EVENTS, assemble, kafka_listener, node_endpoints
 from .data_directories import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
 from .event_file import EventFile
@@ -91,6 +92,7 @@ def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, 
         )
     gc.freeze()  # imported modules stay in memory that is shared with the launcher
     gc.set_threshold(*GC_THRESHOLDS)
+    keep_freed_memory()
     say(f"node {node_id} starts as process {os.getpid()} at {node.address}")
     interruptible = foreground and signal.getsignal(signal.SIGINT) is not signal.SIG_IGN
     try:
