@@ -1,14 +1,17 @@
 """Compares Barnabas with Apache Kafka on this machine, each with and without a flush before the acknowledgement.
 
-Both clusters have three brokers and run for the whole time. They take turns in every round, so that a change in the
-machine's speed affects both. Start, memory and failover are measured once for each cluster.
+Both clusters have three brokers and run for the whole time. They take turns at every measurement, so that a change in
+the machine's speed affects both, and each goes first in every second round. Start, memory and failover are measured
+once for each cluster.
 """
 
 import argparse
 import statistics
 import sys
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
@@ -20,6 +23,10 @@ from .versus_program import Program
 
 RATES = (1_000, 10_000, 50_000)
 KAFKA_PROPERTIES = {"log.segment.delete.delay.ms": "1000"}  # otherwise the topics of a whole minute fill the disk
+SETTLE_S = 2.0  # after a measurement: a cluster deletes its files in the background, which would slow down the other
+RIVALS = {"Barnabas os": "Kafka", "Barnabas fsync": "Kafka flush"}
+
+Rounds = dict[str, dict[str, list[float]]]  # by figure and by column
 
 
 class VersusReport(msgspec.Struct, frozen=True):
@@ -28,8 +35,9 @@ class VersusReport(msgspec.Struct, frozen=True):
     machine: Machine
     seconds: float  # of each measurement
     kafka_skipped: str | None  # the reason; None if Apache Kafka was measured
-    rounds: dict[str, dict[str, list[float]]]  # by figure and by column
+    rounds: Rounds
     medians: dict[str, dict[str, float]]
+    ratios: Rounds  # each value of Barnabas, divided by Kafka's of the same round
 
 
 class _System(NamedTuple):
@@ -40,7 +48,7 @@ class _System(NamedTuple):
 def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
     """Measure both systems, or Barnabas alone where Apache Kafka cannot run."""
     found, skipped = machine(), None
-    figures: dict[str, dict[str, list[float]]] = {}
+    figures: Rounds = {}
 
     def note(column: str, values: dict[str, float]) -> None:
         for figure, value in values.items():
@@ -52,10 +60,12 @@ def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
             systems.append(_kafka(running, seconds, warm_up_s))
         except KafkaUnavailable as reason:
             skipped = str(reason)
-        for _ in range(rounds):
+        for number in range(rounds):
             for pair in zip(*(system.columns.items() for system in systems), strict=True):
-                for column, program in pair:
-                    note(column, _round(program, seconds))
+                for measurement in _MEASUREMENTS:
+                    for column, program in reversed(pair) if number % 2 else pair:
+                        time.sleep(min(SETTLE_S, seconds))
+                        note(column, measurement(program, seconds))
         for system in systems:
             column, program = next(iter(system.columns.items()))
             note(column, {"time to ready, s": system.ready_s, "memory, MB": program.memory() / 1e6})
@@ -64,7 +74,19 @@ def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
         figure: {column: round(statistics.median(values), 2) for column, values in columns.items()}
         for figure, columns in figures.items()
     }
-    return VersusReport(found, seconds, skipped, figures, medians)
+    return VersusReport(found, seconds, skipped, figures, medians, ratios(figures))
+
+
+def ratios(rounds: Rounds) -> Rounds:
+    """Divide each value of Barnabas by that of its rival in the same round."""
+    return {
+        figure: {
+            ours: [round(value / other, 3) for value, other in zip(columns[ours], columns[rival], strict=True)]
+            for ours, rival in RIVALS.items()
+            if rival in columns
+        }
+        for figure, columns in rounds.items()
+    }
 
 
 def _barnabas(running: ExitStack) -> _System:
@@ -83,23 +105,36 @@ def _kafka(running: ExitStack, seconds: float, warm_up_s: float) -> _System:
     ready = time.monotonic()
     default = Program(kafka.bootstrap, kafka.pids, {})
     while time.monotonic() < ready + warm_up_s:
-        _round(default, seconds)
+        for measurement in _MEASUREMENTS:
+            measurement(default, seconds)
     flushing = Program(kafka.bootstrap, kafka.pids, {"flush.messages": "1"})
     return _System(ready - began, {"Kafka": default, "Kafka flush": flushing})
 
 
-def _round(program: Program, seconds: float) -> dict[str, float]:
+def _small_records(program: Program, seconds: float) -> dict[str, float]:
     produced, consumed = program.throughput(100, seconds)
-    large, _ = program.throughput(1_000, seconds)
-    figures: dict[str, float] = {
-        "produce 100 B, records/s": produced.records_per_s,
-        "produce 1 KB, MB/s": large.records_per_s / 1_000,
-        "consume 100 B, records/s": consumed.records_per_s,
-    }
-    for rate in RATES:
-        times = program.latency(rate, seconds)
-        figures |= {f"latency at {rate:,}/s, p{share}, ms": times.at(share / 100) for share in (50, 99)}
-    return figures
+    return {"produce 100 B, records/s": produced.records_per_s, "consume 100 B, records/s": consumed.records_per_s}
+
+
+def _large_records(program: Program, seconds: float) -> dict[str, float]:
+    produced, _ = program.throughput(1_000, seconds)
+    return {"produce 1 KB, MB/s": produced.records_per_s / 1_000}
+
+
+def _latency(rate: int, program: Program, seconds: float) -> dict[str, float]:
+    times = program.latency(rate, seconds)
+    return {f"latency at {rate:,}/s, p{share}, ms": times.at(share / 100) for share in (50, 99)}
+
+
+_MEASUREMENTS: list[Callable[[Program, float], dict[str, float]]] = [
+    _small_records,
+    _large_records,
+    *(partial(_latency, rate) for rate in RATES),
+]
+
+
+def _spread(values: list[float]) -> str:
+    return f"{statistics.median(values):.2f} ({min(values):.2f} to {max(values):.2f})"
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -116,5 +151,9 @@ def run(arguments: argparse.Namespace) -> int:
     for figure, medians in report.medians.items():
         cells = (f"{medians[column]:,}" if column in medians else "-" for column in columns)
         print(figure.ljust(width), *(f"{cell:>15}" for cell in cells))
+    if report.kafka_skipped is None:
+        print("\nBarnabas divided by Kafka in the same round: median (lowest to highest)")
+        for figure, by_column in report.ratios.items():
+            print(figure.ljust(width), *(f"  {column} {_spread(values)}" for column, values in by_column.items()))
     print(report.machine.sentence())
     return 0
