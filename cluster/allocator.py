@@ -3,7 +3,6 @@
 By default glibc soon returns this memory to the kernel. The next batch then causes a page fault for every 4 KiB.
 """
 
-import ctypes
 import os
 import sys
 
@@ -17,6 +16,10 @@ def keep_freed_memory() -> None:
     """Change the allocator of this process, unless it is not glibc's or the user has configured it."""
     configured = {"MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_", "GLIBC_TUNABLES"} & os.environ.keys()
     if sys.platform != "linux" or configured:
+        return
+    try:
+        import ctypes
+    except ImportError:  # Python can be built without it
         return
     libc = ctypes.CDLL(None)
     if hasattr(libc, "gnu_get_libc_version") and libc.mallopt(_M_MMAP_THRESHOLD, MAPPED_BYTES):

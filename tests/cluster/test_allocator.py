@@ -17,6 +17,10 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
 """
 
 
+def test_a_python_without_ctypes_keeps_its_allocator():
+    assert subprocess.call([sys.executable, "-c", "import sys; sys.modules['ctypes'] = None" + PROGRAM]) == 0
+
+
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc's allocator is changed")
 def test_later_batches_cause_fewer_page_faults_unless_the_user_decides_otherwise(monkeypatch):
     for name in ("MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_", "GLIBC_TUNABLES"):
