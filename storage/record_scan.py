@@ -4,7 +4,7 @@ every consumer of its partition, and its CRC proves only that the producer has s
 The scan reads every length and skips every key and value. That is still a loop in Python for each record. So where
 consecutive records have the same lengths, the loop checks only the first one. The others then form a table with one
 record in each row, and slices with a step compare its columns of lengths with the first row. A producer's next
-batch usually has the same lengths, so their layout is remembered, and then the loop checks no record at all.
+batch may have the same lengths, so their layout is remembered, and then the loop checks no record at all.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ import msgspec
 
 from .records import InvalidBatch, long_varint, varint
 
-SHORTEST_RUN = 4  # of records with the same lengths; the loop is faster for fewer
+SHORTEST_RUN = 4  # of records with the same lengths; the loop checks fewer one by one
 _LONG_RUN = 16
-_MISSES = 3  # after so many shorter runs, the loop checks the rest of the batch
+_MISSES = 3  # after so many runs shorter than `_LONG_RUN`, the loop checks the rest of the batch
 _REMEMBERED = 64  # the most layouts to remember, and the most fixed bytes of each
 _DELTAS = ((0, 64), (64, 8192), (8192, 16384))  # offset deltas of one, two and three bytes, as far as runs are tried
 _NOT_NEGATIVE = (bytes(range(0, 128, 2)), bytes(range(128, 256, 2)))  # first bytes of a varint: its last, or not
@@ -29,7 +29,7 @@ _SHORT = [-1 if byte == 1 else _OTHER if byte & 129 else byte >> 1 for byte in r
 
 
 class Scan(NamedTuple):
-    """What a leader must know about the records of a batch. Timestamps are relative to its base timestamp."""
+    """A summary of the records of a batch, for its leader. Timestamps are relative to its base timestamp."""
 
     earliest: int
     latest: int
@@ -147,7 +147,7 @@ def _run(body: bytes, start: int, numbers: range, stamps: set[int]) -> tuple[int
     """Check the record at `start`, and those after it that have the same lengths. Return their number, and the same as
     `_walk`.
     """
-    width = 1 + (numbers.start >= _DELTAS[1][0]) + (numbers.start >= _DELTAS[2][0])
+    width = len(varint(numbers.start))
     layout = _layouts.get((body[start], width))
     if layout is None or not (rows := _matching(body, start, layout, width, numbers, stamps)):
         end, keyless = _walk(body, start, numbers[:1], stamps)
