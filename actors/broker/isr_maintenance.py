@@ -85,7 +85,8 @@ class IsrMaintenance:
                 # the new epoch.
                 continue
             # An error answer also contains the committed state, which may include an earlier copy of this proposal.
-            if leading.commit(result.isr, result.partition_epoch, leading.min_insync):
+            if result.partition_epoch > leading.partition_epoch:
+                leading.commit(result.isr, result.partition_epoch, result.min_insync)
                 self._changed(replica, leading, ctx)
             elif leading.proposal is change:
                 leading.proposal = None

@@ -104,4 +104,6 @@ def _result(image: MetadataImage, partition: Partition, verdict: ErrorCode) -> A
     state = image.partitions.get(partition)
     if state is None:
         return AlteredPartition(partition, verdict)
-    return AlteredPartition(partition, verdict, state.leader_epoch, state.partition_epoch, list(state.isr))
+    return AlteredPartition(
+        partition, verdict, state.leader_epoch, state.partition_epoch, list(state.isr), image.min_insync(state)
+    )

@@ -336,6 +336,7 @@ class AlteredPartition(Part, frozen=True):
     leader_epoch: int = -1
     partition_epoch: int = -1
     isr: list[int] = []
+    min_insync: int = -1  # at the controller, which keeps an ELR while the ISR is smaller
 
 
 class PartitionsAltered(Message, frozen=True):

@@ -8,6 +8,8 @@ The rules for a leader are:
 - The high watermark is the smallest counted end of all members of the *maximal* ISR. This set contains the committed
   members and those of an unanswered proposal, since the controller may have committed either. The high watermark never
   goes back. It does not move while the ISR has fewer than min.insync members (KAFKA-15583).
+- The ISR and min.insync always come from the same committed state. With a newer ISR and an older, lower min.insync, the
+  leader would commit records without a replica that the controller still keeps in the ELR.
 - For each member, only the progress that it has proven in this leader epoch and since its last start counts (KIP-320).
 - A follower joins when it has reached the high watermark and the start of this leader epoch (KAFKA-7128). It leaves
   when it has not been caught up for the replica lag time. A follower that would have to leave again at once does not
@@ -77,8 +79,9 @@ class PartitionLeaderRole(LeaderRole):
         return present if low < 0 else low
 
     def commit(self, isr: Sequence[int], partition_epoch: int, min_insync: int) -> bool:
-        """Take the ISR from committed metadata. Return False if it is not newer."""
-        self.min_insync = min_insync
+        """Take the ISR and min.insync from one committed state. Return False if the ISR is not newer."""
+        if partition_epoch >= self.partition_epoch:  # a config changes without a new partition epoch
+            self.min_insync = min_insync
         if partition_epoch <= self.partition_epoch:
             return False
         self.isr, self.partition_epoch = tuple(isr), partition_epoch

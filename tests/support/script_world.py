@@ -111,7 +111,14 @@ class Controller:
                 )
                 state = self.image.partitions[change.partition]
             results.append(
-                AlteredPartition(change.partition, error, state.leader_epoch, state.partition_epoch, list(state.isr))
+                AlteredPartition(
+                    change.partition,
+                    error,
+                    state.leader_epoch,
+                    state.partition_epoch,
+                    list(state.isr),
+                    self.image.min_insync(state),
+                )
             )
         return PartitionsAltered(message.id, ErrorCode.NONE, results, 1)
 

@@ -57,11 +57,11 @@ def verdict(image: MetadataImage, change: IsrChange, broker: int = 1) -> Altered
 
 
 def test_a_caught_up_replica_joins(image: MetadataImage) -> None:
-    assert verdict(image, IsrChange(P, 1, 1, isr(3, 2, 1))) == AlteredPartition(P, ErrorCode.NONE, 1, 2, [1, 2, 3])
+    assert verdict(image, IsrChange(P, 1, 1, isr(3, 2, 1))) == AlteredPartition(P, ErrorCode.NONE, 1, 2, [1, 2, 3], 2)
 
 
 def test_a_replica_that_lags_leaves_and_stays_eligible_if_too_few_are_left(image: MetadataImage) -> None:
-    assert verdict(image, IsrChange(P, 1, 1, isr(1))) == AlteredPartition(P, ErrorCode.NONE, 1, 2, [1])
+    assert verdict(image, IsrChange(P, 1, 1, isr(1))) == AlteredPartition(P, ErrorCode.NONE, 1, 2, [1], 2)
     assert image.partitions[P].elr == (2,)
     assert image.partitions[P].leader_epoch == 1, "a change of the ISR alone is no election"
 
@@ -98,7 +98,7 @@ def test_one_message_may_hold_good_and_bad_proposals(image: MetadataImage) -> No
 )
 def test_a_proposal_is_refused(image: MetadataImage, change: IsrChange, error: ErrorCode) -> None:
     before = image.state_hash()
-    assert verdict(image, change) == AlteredPartition(P, error, 1, 1, [1, 2])
+    assert verdict(image, change) == AlteredPartition(P, error, 1, 1, [1, 2], 2)
     assert image.state_hash() == before
 
 
