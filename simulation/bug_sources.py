@@ -422,6 +422,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "            return value.strip()\n"
             "    return None\n",
         ),
+        Change("storage.log", " and recovered.topic_id != format_uuid(topic_id):", ":"),
     ),
     "deleted-records-have-no-epoch": (
         Change(

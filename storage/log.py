@@ -160,11 +160,13 @@ class Log:
             raise ValueError(recovered.corrupt)
         path, metadata = f"{directory}/{METADATA}", encode_metadata(topic_id)
         size = disk.size(path)
-        found = None if size is None else disk.read(path, 0, size)
-        if found is not None and found.strip() != metadata:
-            raise ValueError(f"{path}: expected topic id {format_uuid(topic_id)}, found {found[:80]!r}")
+        # If recovery has read the id, later damage to the file matters only at the next start, as for an open log.
+        if size is not None and recovered.topic_id != format_uuid(topic_id):
+            found = disk.read(path, 0, size)
+            if found.strip() != metadata:
+                raise ValueError(f"{path}: expected topic id {format_uuid(topic_id)}, found {found[:80]!r}")
         log = cls(disk, directory, topic_id, settings, recovered)
-        if found is None:
+        if size is None:
             named = disk.replace(path, metadata)
             # If a crash loses the topic id, no topic can use the log, so no record counts as durable before the id is.
             if log.lazy:

@@ -87,6 +87,14 @@ def test_a_directory_of_another_topic_is_refused() -> None:
         Log.open(disk, NAME, bytes(16), SMALL, recover(disk, 0))
 
 
+def test_a_log_opens_if_its_topic_id_was_damaged_after_recovery_had_read_it() -> None:
+    disk, log = fresh()
+    log.append(batch(3), 5, 0)
+    recovered = recover(disk, 0)
+    disk.replace(f"{NAME}/partition.metadata", b"version: 0\ntopic_id: `AECAwQFBgcICQoLDA0ODw")
+    assert Log.open(disk, NAME, log.topic_id, SMALL, recovered).end == 3
+
+
 def test_an_appended_batch_is_read_with_its_offset_and_epoch_and_is_durable_after_a_flush() -> None:
     disk, log = fresh()
     assert log.append(batch(3), 5, 0) == Appended(0, 2, disk.written, len(batch(3)))
