@@ -16,10 +16,11 @@ without the stopped servers.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Mapping
 from random import Random
 from typing import TYPE_CHECKING
 
+from ..actors.messages import Partition
 from .invariants.replica_logs import ReplicaLog
 from .state_views import images_of, raft_of, replicas_of
 
@@ -117,6 +118,15 @@ class Convergence:
         """L4, L6, L9: Return whether all running replicas are in sync and equal. This does not consider the
         workloads.
         """
+        return self._all_in_sync(lambda _, ends: len(ends) == 1)
+
+    def caught_up(self, committed: Mapping[Partition, int]) -> bool:
+        """L6 while clients write: return whether all running replicas are in sync, and know that these offsets are
+        committed. They may never be equal, because followers learn the high watermark with the next records.
+        """
+        return self._all_in_sync(lambda partition, ends: all(hw >= committed.get(partition, 0) for _, hw in ends))
+
+    def _all_in_sync(self, agree: Callable[[Partition, set[tuple[int, int]]], bool]) -> bool:
         run = self._run
         if not self.manned():
             return False
@@ -127,7 +137,7 @@ class Convergence:
             copies = [run.copies.member(number, partition) for number in living]
             if any(copy is None or copy.log is None for copy in copies):
                 return False
-            if len({self._ends(copy) for copy in copies if copy is not None}) != 1:
+            if not agree(partition, {self._ends(copy) for copy in copies if copy is not None}):
                 return False
         return True
 

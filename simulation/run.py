@@ -228,7 +228,8 @@ class Simulation:
         wrong = self._works(well)
         random = self.world.random("core")
         if self.options.faults and not wrong and somebody_leaves(self, random):
-            if not self._until(well.in_sync, seldom=True):
+            committed = {partition: self.copies.history(partition).true_hw for partition in self.metadata.partitions}
+            if not self._until(lambda: well.caught_up(committed), seldom=True):
                 wrong.append(self._late(f"L6: not converged: {well.state()}"))
             well = Convergence(self, leavers(self, random))
             self.nemesis.leave(sorted(well.dead))

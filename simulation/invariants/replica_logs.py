@@ -63,6 +63,14 @@ class History(msgspec.Struct):
     order: list[Line]  # the committed batches in order
     true_hw: int = 0
 
+    def anchor_at(self, start: int) -> None:
+        """Let a log begin at `start` although its mirror has not seen the deleted batches. They were committed, so the
+        last of them is the one with the newest epoch that any replica had.
+        """
+        below = [(epoch, chain) for (_, epoch), (end, chain) in self.batches.items() if end == start]
+        if below:
+            self.anchors.setdefault(start, max(below)[1])
+
     def newest(self) -> tuple[int, int]:
         """Return the end of the committed records, and the chain at this offset."""
         if not self.ends:
@@ -130,6 +138,9 @@ class ReplicaLogsChecker(Checker):
             if key == copy.key and log is copy.log and leading is copy.leading:
                 continue
             copy.key = key
+            if replica.damaged and host.name in self.oracle.lossy:
+                copy.blind = True  # the broker has given the log up, perhaps in the middle of a truncation
+                continue
             try:
                 self._look(host, copy, replica, leading)
             except (CorruptLog, StorageError):
@@ -172,6 +183,8 @@ class ReplicaLogsChecker(Checker):
             copy.durable = min(copy.durable, copy.log.recovery_point)
         if copy.fresh and copy.durable and host.name not in self.oracle.lossy:
             self.premise("DURABLE")
+        if copy.blind and log.start > copy.mirror.end:
+            history.anchor_at(log.start)
         changed = copy.mirror.update(self._logical(copy, log, history))
         copy.added = changed.added
         if changed.cut is not None:

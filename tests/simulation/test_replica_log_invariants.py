@@ -8,6 +8,7 @@ import pytest
 
 from barnabas.actors.messages import Partition
 from barnabas.actors.quorum.raft import Raft
+from barnabas.simulation.convergence import Convergence
 from barnabas.simulation.invariants.metadata import MetadataChecker
 from barnabas.simulation.invariants.quorum import QuorumChecker
 from barnabas.simulation.invariants.replica_logs import ReplicaLog, ReplicaLogsChecker
@@ -15,7 +16,7 @@ from barnabas.simulation.log_mirror import Line, LogMirror
 from barnabas.simulation.oracle import Oracle, Violation
 from barnabas.simulation.run import measured
 from barnabas.simulation.scenarios import ScenarioStage
-from barnabas.simulation.state_views import raft_of
+from barnabas.simulation.state_views import raft_of, replicas_of
 from barnabas.simulation.uncompacted_log import UncompactedLog
 from barnabas.storage.log import Log
 from barnabas.storage.memory_disk import MemoryDisk
@@ -87,3 +88,41 @@ def test_a_voter_that_died_while_it_cut_its_log_had_taken_back_what_it_called_du
     report = measured(stage, body)
     assert report.violations == []
     assert report.premises["DURABLE"] > 0
+
+
+def test_a_half_truncated_log_is_no_violation_once_its_broker_knows_of_the_damage() -> None:
+    stage = ScenarioStage()
+    stage.open()
+    host = stage.world.hosts[stage.others(stage.leader)[0]]
+    replica = replicas_of(host)[stage.partition]
+    stage.oracle.lossy.add(host.name)
+    replica.log.chain.end += 1
+    with pytest.raises(Violation, match="P14"):
+        stage.copies.handled(stage.world, host)
+    replica.log.chain.end += 1
+    replica.damaged = "expected a batch"
+    stage.copies.handled(stage.world, host)
+    assert stage.copy(host.name).blind
+
+
+def test_a_log_is_comparable_again_when_its_unreadable_part_has_been_deleted() -> None:
+    stage = ScenarioStage()
+    stage.open()
+    stage.wait(1)
+    host, copy = stage.world.hosts[stage.leader], stage.copy(stage.leader)
+    lines = copy.mirror.lines
+    copy.mirror, copy.blind = LogMirror(copy.mirror.anchors), True
+    replicas_of(host)[stage.partition].log.advance_start(lines[2].base)
+    stage.copies.handled(stage.world, host)
+    assert copy.mirror.lines == lines[2:]
+
+
+def test_followers_have_caught_up_while_their_high_watermark_follows_one_write_behind() -> None:
+    stage = ScenarioStage()
+    stage.open()
+    leader, followers = stage.copy(stage.leader), [stage.copy(name) for name in stage.others(stage.leader)]
+    stage.until(lambda: 0 < min(copy.hw for copy in followers) < leader.hw)
+    well = Convergence(stage)
+    assert not well.replicated()
+    assert well.caught_up({stage.partition: min(copy.hw for copy in followers)})
+    assert not well.caught_up({stage.partition: leader.hw})
