@@ -346,6 +346,11 @@ class NodeLoop:
             self._scheduled = True
             self._loop.call_soon(self._turn)
 
+    def turn_now(self) -> None:
+        """Run a turn, unless one is scheduled: that one takes the inputs of all sockets together."""
+        if not self._scheduled:
+            self._turn()
+
     def _listen(self) -> None:
         self._woken = False  # reset this first, so that a message that is added from now on schedules `_listen` again
         if self._told:

@@ -52,12 +52,16 @@ Received = tuple[Envelope, str]
 
 
 class Listener(Protocol):
-    """Gets notifications from the sockets. Its methods may send messages, but must not make other calls to
+    """Gets notifications from the sockets. Its methods may send messages, but only `turn_now` may make other calls to
     the sockets.
     """
 
     def ready(self) -> None:
         """There may be messages to `receive`."""
+        ...
+
+    def turn_now(self) -> None:
+        """Like `ready`, but the event loop itself has called, so the listener may use the sockets at once."""
         ...
 
     def peer_disconnected(self, endpoint: str) -> Callable[[], None]:
@@ -299,13 +303,19 @@ class Sockets:
         return line
 
     def _woken(self, line: _Line) -> None:
-        self._look(line)  # this resets the descriptor, which would otherwise wake the loop for an empty turn
-        if self.readable or self.touched:
-            self._listener.ready()
+        """A signal usually means a message, so receive it first. The look at the socket follows after the reply."""
+        if line.queued:
+            self._look(line)  # resets the descriptor, which would keep waking a loop that takes no more messages
+        else:
+            line.queued = True
+            self.readable.append(line)
+        self._listener.turn_now()
 
     def _opened(self, line: _Line) -> None:
         if not self._closed and not line.socket.closed:
-            self._woken(line)
+            self._look(line)
+            if self.readable or self.touched:
+                self._listener.ready()
 
     def _look(self, line: _Line) -> None:
         events = events_of(line.socket)
