@@ -117,7 +117,7 @@ def _small_records(program: Program, seconds: float) -> dict[str, float]:
 
 
 def _large_records(program: Program, seconds: float) -> dict[str, float]:
-    produced, _ = program.throughput(1_000, seconds)
+    produced = program.produce(1_000, seconds)
     return {"produce 1 KB, MB/s": produced.records_per_s / 1_000}
 
 

@@ -37,11 +37,20 @@ class Program:
     def throughput(self, value_bytes: int, seconds: float) -> tuple[Moved, Moved]:
         """Write as fast as possible, and then read all records. Return both measurements."""
         with self._topic() as topic:
-            producer = self._producer(topic, only_errors=True)
-            meter = Meter(self._brokers)
-            produced = meter.moved(send_for(producer, topic, bytes(value_bytes), seconds))
-            self._flush(producer)
+            produced = self._fill(topic, value_bytes, seconds)
             return produced, consume_all(self._bootstrap, topic, PARTITIONS, self._brokers, UNPAUSED)
+
+    def produce(self, value_bytes: int, seconds: float) -> Moved:
+        """Write as fast as possible."""
+        with self._topic() as topic:
+            return self._fill(topic, value_bytes, seconds)
+
+    def _fill(self, topic: str, value_bytes: int, seconds: float) -> Moved:
+        producer = self._producer(topic, only_errors=True)
+        meter = Meter(self._brokers)
+        produced = meter.moved(send_for(producer, topic, bytes(value_bytes), seconds))
+        self._flush(producer)
+        return produced
 
     def latency(self, rate: int, seconds: float) -> Quantiles:
         """Write at a fixed rate. Each latency counts from the time when its record was due, as in `latency`."""
