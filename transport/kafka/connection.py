@@ -30,6 +30,7 @@ from ...storage.stored_records import StoredRecords
 from ..wrong_port import Redirection, is_zeromq_greeting
 from .codec import HEADER_LEAST
 from .limits import LARGE, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD
+from .omitted_partitions import OmittedPartitions
 from .wire import Records
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ class Connection(asyncio.BufferedProtocol):
         "blocked",
         "exchanges",
         "frames",
+        "omitted",
         "queued",
         "replies",
         "route",
@@ -81,6 +83,7 @@ class Connection(asyncio.BufferedProtocol):
         self.blocked = 0  # bytes of responses in memory that the client does not read; 0 for a client that reads them
         self.waiting = False  # the listener knows that the next request may begin
         self.active = 0.0  # the last time at which bytes moved, on the loop's clock
+        self.omitted = OmittedPartitions()
         self._listener = listener
         self._start = b""  # the first bytes of a frame, while it has no buffer
         self._frame: bytearray | None = None  # a large frame of which some bytes are missing

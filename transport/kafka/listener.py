@@ -44,6 +44,7 @@ from .connection import Connection
 from .failed_brokers import FailedBrokers
 from .limits import READ_AT_ONCE, SCRATCH, SILENT_S, SPARING, WRITE_AHEAD, Limits, ListenerCounters
 from .metadata_view import MetadataView
+from .omitted_partitions import OmittedPartitions
 from .refusal_log import RefusalLog
 from .request_context import BROKER, Rejected, RequestContext, Unfinished
 from .short_produce import ShortProduce, short_produce
@@ -320,6 +321,11 @@ class KafkaListener:
         place = None if connection is None or connection.transport is None else connection.transport
         peer = None if place is None else place.get_extra_info("peername")
         return f"/{peer[0]}" if peer else "/"
+
+    def omitted_by(self, route: str) -> OmittedPartitions:
+        """Return the partitions that a client's next fetch may omit."""
+        connection = self._connections.get(route)
+        return OmittedPartitions() if connection is None else connection.omitted
 
     def has_request(self, connection: Connection) -> None:
         """Note that the next request of this connection may begin."""
