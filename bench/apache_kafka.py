@@ -44,6 +44,9 @@ class ApacheKafka:
 
     `properties` are added to the configuration of each node. The data is in a temporary directory inside `directory`.
     Entering returns when every broker serves, or raises KafkaUnavailable. Leaving kills the nodes and deletes the data.
+
+    With `sessions`, each node leads a session, as a node of Barnabas does. Linux may share the processors equally
+    between sessions (autogroup), so a comparison needs this. Signals of the terminal then do not reach the nodes.
     """
 
     def __init__(
@@ -54,12 +57,13 @@ class ApacheKafka:
         heap: str = "512M",
         version: str = VERSION,
         directory: Path | None = None,
+        sessions: bool = False,
     ) -> None:
         if nodes < 1:
             raise ValueError(f"a cluster needs at least one node, not {nodes}")
         self._ids = range(1, nodes + 1)
         self._properties = dict(properties or {})
-        self._heap, self._version, self._directory = heap, version, directory
+        self._heap, self._version, self._directory, self._sessions = heap, version, directory, sessions
         self._brokers: dict[int, str] = {}
         self._controllers: dict[int, str] = {}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
@@ -91,7 +95,12 @@ class ApacheKafka:
             for node in self._ids:
                 with (root / f"{node}.log").open("wb") as log:
                     process = subprocess.Popen(
-                        [*server, f"{node}.properties"], cwd=root, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+                        [*server, f"{node}.properties"],
+                        cwd=root,
+                        stdin=subprocess.DEVNULL,
+                        stdout=log,
+                        stderr=log,
+                        start_new_session=self._sessions,
                     )
                 self._processes[node] = cleanup.enter_context(process)
                 cleanup.callback(process.kill)

@@ -106,11 +106,11 @@ def _produce(bootstrap: str, load: KafkaLoad, brokers: list[psutil.Process]) -> 
     return meter.moved(send_for(producer, TOPIC, value, load.seconds)), len(failures)
 
 
-def send_for(producer: Producer, topic: str, value: bytes, seconds: float) -> int:
-    """Send as many records as the producer accepts in this time, and flush them. Return their number."""
+def send_for(producer: Producer, topic: str, value: bytes, seconds: float, most: int = sys.maxsize) -> int:
+    """Send as many records as the producer accepts in this time, up to `most`, and flush them. Return their number."""
     end, sent = time.monotonic() + seconds, 0
-    while time.monotonic() < end:
-        for _ in range(CHUNK):
+    while time.monotonic() < end and sent < most:
+        for _ in range(min(CHUNK, most - sent)):
             try:
                 producer.produce(topic, value)
             except BufferError:  # the local queue is full, because the brokers are slower than the producer

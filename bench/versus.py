@@ -3,16 +3,19 @@
 Both clusters have three brokers and run for the whole time. They take turns at every measurement, so that a change in
 the machine's speed affects both, and each goes first in every second round. Start, memory and failover are measured
 once for each cluster.
+
+The consumer reads the same number of records from both clusters. Its own thread limits it, so the machine's speed at
+that moment matters more than the brokers do. For this reason the clusters take turns several times in each round.
 """
 
 import argparse
 import statistics
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import msgspec
 
@@ -23,9 +26,13 @@ from .versus_program import Program
 
 RATES = (1_000, 10_000, 50_000)
 KAFKA_PROPERTIES = {"log.segment.delete.delay.ms": "1000"}  # otherwise the topics of a whole minute fill the disk
+KAFKA_HEAP = "1G"  # as in Kafka's start script
 SETTLE_S = 2.0  # after a measurement: a cluster deletes its files in the background, which would slow down the other
+READS = 6  # of each backlog
+BACKLOG_PER_S = 200_000  # records, for each second of a measurement: all reads together take about that time
 RIVALS = {"Barnabas os": "Kafka", "Barnabas fsync": "Kafka flush"}
 
+T = TypeVar("T")
 Rounds = dict[str, dict[str, list[float]]]  # by figure and by column
 
 
@@ -62,10 +69,13 @@ def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
             skipped = str(reason)
         for number in range(rounds):
             for pair in zip(*(system.columns.items() for system in systems), strict=True):
+                programs = dict(_in_turn(pair, number))
                 for measurement in _MEASUREMENTS:
-                    for column, program in reversed(pair) if number % 2 else pair:
+                    for column, program in programs.items():
                         time.sleep(min(SETTLE_S, seconds))
                         note(column, measurement(program, seconds))
+                for column, rate in consume_in_turn(programs, seconds).items():
+                    note(column, {"consume 100 B, records/s": rate})
         for system in systems:
             column, program = next(iter(system.columns.items()))
             note(column, {"time to ready, s": system.ready_s, "memory, MB": program.memory() / 1e6})
@@ -89,6 +99,23 @@ def ratios(rounds: Rounds) -> Rounds:
     }
 
 
+def consume_in_turn(programs: Mapping[str, Program], seconds: float) -> dict[str, float]:
+    """Read a backlog of each cluster several times. Return the records per second of all reads, by column."""
+    rates: dict[str, list[int]] = {column: [] for column in programs}
+    records = int(BACKLOG_PER_S * seconds)
+    with ExitStack() as topics:
+        readers = [(column, topics.enter_context(program.backlog(records))) for column, program in programs.items()]
+        time.sleep(min(SETTLE_S, seconds))
+        for number in range(READS):
+            for column, read in _in_turn(readers, number):
+                rates[column].append(read().records_per_s)
+    return {column: round(statistics.harmonic_mean(values)) for column, values in rates.items()}
+
+
+def _in_turn(pair: Sequence[T], number: int) -> Sequence[T]:
+    return pair[::-1] if number % 2 else pair
+
+
 def _barnabas(running: ExitStack) -> _System:
     began = time.monotonic()
     cluster = running.enter_context(Cluster(brokers=3))
@@ -101,19 +128,19 @@ def _barnabas(running: ExitStack) -> _System:
 def _kafka(running: ExitStack, seconds: float, warm_up_s: float) -> _System:
     class_path()  # the download does not belong to the start
     began = time.monotonic()
-    kafka = running.enter_context(ApacheKafka(3, KAFKA_PROPERTIES, heap="1G"))  # the heap of Kafka's start script
+    kafka = running.enter_context(ApacheKafka(3, KAFKA_PROPERTIES, heap=KAFKA_HEAP, sessions=True))
     ready = time.monotonic()
     default = Program(kafka.bootstrap, kafka.pids, {})
     while time.monotonic() < ready + warm_up_s:
         for measurement in _MEASUREMENTS:
             measurement(default, seconds)
+        consume_in_turn({"Kafka": default}, seconds)
     flushing = Program(kafka.bootstrap, kafka.pids, {"flush.messages": "1"})
     return _System(ready - began, {"Kafka": default, "Kafka flush": flushing})
 
 
 def _small_records(program: Program, seconds: float) -> dict[str, float]:
-    produced, consumed = program.throughput(100, seconds)
-    return {"produce 100 B, records/s": produced.records_per_s, "consume 100 B, records/s": consumed.records_per_s}
+    return {"produce 100 B, records/s": program.produce(100, seconds).records_per_s}
 
 
 def _large_records(program: Program, seconds: float) -> dict[str, float]:

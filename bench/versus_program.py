@@ -6,9 +6,10 @@ their defaults. Each measurement has a new topic with six partitions and three r
 
 import os
 import signal
+import sys
 import time
 import uuid
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 
@@ -34,21 +35,22 @@ class Program:
         self._configs = configs
         self._errors: list[object] = []
 
-    def throughput(self, value_bytes: int, seconds: float) -> tuple[Moved, Moved]:
-        """Write as fast as possible, and then read all records. Return both measurements."""
-        with self._topic() as topic:
-            produced = self._fill(topic, value_bytes, seconds)
-            return produced, consume_all(self._bootstrap, topic, PARTITIONS, self._brokers, UNPAUSED)
-
     def produce(self, value_bytes: int, seconds: float) -> Moved:
         """Write as fast as possible."""
         with self._topic() as topic:
             return self._fill(topic, value_bytes, seconds)
 
-    def _fill(self, topic: str, value_bytes: int, seconds: float) -> Moved:
+    @contextmanager
+    def backlog(self, records: int) -> Iterator[Callable[[], Moved]]:
+        """Fill a topic with records of 100 B. Yield a function that reads all of them with a new consumer."""
+        with self._topic() as topic:
+            self._fill(topic, 100, TIMEOUT_S, records)
+            yield partial(consume_all, self._bootstrap, topic, PARTITIONS, self._brokers, UNPAUSED)
+
+    def _fill(self, topic: str, value_bytes: int, seconds: float, most: int = sys.maxsize) -> Moved:
         producer = self._producer(topic, only_errors=True)
         meter = Meter(self._brokers)
-        produced = meter.moved(send_for(producer, topic, bytes(value_bytes), seconds))
+        produced = meter.moved(send_for(producer, topic, bytes(value_bytes), seconds, most))
         self._flush(producer)
         return produced
 

@@ -247,7 +247,9 @@ def run_kafka(arguments: argparse.Namespace) -> int:
 def run_versus(arguments: argparse.Namespace) -> int:
     _need_confluent_kafka()
     from ..bench.versus import run
+    from .ending_signals import interrupt_on_ending_signals
 
+    interrupt_on_ending_signals()  # otherwise Kafka's nodes would outlive this process
     return run(arguments)
 
 

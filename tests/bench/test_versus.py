@@ -1,6 +1,8 @@
 """The comparison with Apache Kafka also runs on a machine without Java."""
 
 import json
+from contextlib import contextmanager
+from types import SimpleNamespace
 
 import pytest
 
@@ -26,3 +28,24 @@ def test_a_ratio_compares_the_same_round_and_the_same_durability():
         "both": {"Barnabas os": [2, 0.9], "Barnabas fsync": [0.5, 3]},
         "alone": {},
     }
+
+
+def test_both_clusters_get_the_same_backlog_and_go_first_equally_often():
+    backlogs, reads = [], []
+
+    def program(name, rates):
+        def read():
+            reads.append(name)
+            return SimpleNamespace(records_per_s=rates.pop())
+
+        @contextmanager
+        def backlog(records):
+            backlogs.append(records)
+            yield read
+
+        return SimpleNamespace(backlog=backlog)
+
+    rates = versus.consume_in_turn({"a": program("a", [100] * 6), "b": program("b", [100, 300] * 3)}, 0.01)
+    assert backlogs == [2_000, 2_000]
+    assert "".join(reads) == "abbaabbaabba"
+    assert rates == {"a": 100, "b": 150}  # all records divided by all seconds, so that a stall counts in full
