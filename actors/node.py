@@ -73,32 +73,36 @@ class Effects(msgspec.Struct):
 class _Context(Context):
     """Gives one actor of a node access to time, network, disk and timers."""
 
-    me: Address = forwarded("_me")
-    incarnation: Incarnation = forwarded("_node.incarnation")
+    __slots__ = ("_actor", "_node", "_timers", "disk", "incarnation", "lateness", "me", "random", "time")
+
     now: Millis = forwarded("_node.now")
     wall: Millis = forwarded("_node.wall")
-    lateness: Lateness = forwarded("_node.lateness")
-    random: Random = forwarded("_node.random")
-    time: ControlledTime = forwarded("_node.time")
-    disk: Disk = forwarded("_node.disk")
+    # Slots in place of the protocol's properties, because these values never change.
+    me: Address
+    incarnation: Incarnation
+    lateness: Lateness
+    random: Random
+    time: ControlledTime
+    disk: Disk
 
     def __init__(self, node: Node, actor: str) -> None:
         self._node = node
         self._actor = actor
-        self._me = address(node.endpoint, actor)
+        self.me, self.incarnation = address(node.endpoint, actor), node.incarnation
+        self.lateness, self.random, self.time, self.disk = node.lateness, node.random, node.time, node.disk
         self._timers: dict[Timer, _TimerEntry] = {}
 
     def send(self, to: Address, message: Message, after: Generation | None = None) -> None:
         node = self._node
         peer, _, actor = to.rpartition("/")
-        envelope = Envelope(VERSION, self._me, node.incarnation, actor, node._lives.get(peer, _UNKNOWN), message)
+        envelope = Envelope(VERSION, self.me, node.incarnation, actor, node._lives.get(peer, _UNKNOWN), message)
         if after is None or after <= node.disk.synced:
             node._hand_out(peer, envelope)
         else:
             node._held.append((after, (peer, envelope)))
 
     def publish(self, topic: str, message: Message) -> None:
-        envelope = Envelope(VERSION, self._me, self.incarnation, "", _UNKNOWN, message)
+        envelope = Envelope(VERSION, self.me, self.incarnation, "", _UNKNOWN, message)
         self._node._changed_effects().published.append((topic, envelope))
 
     def set_timer(self, timer: Timer, delay_ms: int) -> None:
@@ -120,7 +124,7 @@ class _Context(Context):
         return self._node._submit(self._actor, job)
 
     def emit(self, event: Event) -> None:
-        self._node._changed_effects().events.append((self._me, event))
+        self._node._changed_effects().events.append((self.me, event))
 
     def stop(self, reason: str) -> None:
         effects = self._node._changed_effects()
@@ -149,7 +153,11 @@ class Node:
         # unchanged.
         self.ran: set[str] = set()
         self._contexts = {name: _Context(self, name) for name in actors}
-        self._turn_enders = [name for name, actor in actors.items() if type(actor).on_turn_end is not Actor.on_turn_end]
+        self._turn_enders = [
+            (actor, self._contexts[name])
+            for name, actor in actors.items()
+            if type(actor).on_turn_end is not Actor.on_turn_end
+        ]
         self._lives: dict[str, Incarnation] = {}  # by endpoint and by route: the incarnation in the last message
         self._heap: list[_TimerEntry] = []
         self._sequence = 0
@@ -184,7 +192,7 @@ class Node:
         if actor is None:
             self.dropped += type(body) is not Reborn
             return
-        sender = Address(f"{origin}/{envelope.sender.rpartition('/')[2]}")
+        sender: Address = f"{origin}/{envelope.sender.rpartition('/')[2]}"  # type: ignore[assignment]  # saves a call
         self.ran.add(envelope.to)
         actor.on_message(sender, body, self._contexts[envelope.to])
         if self._local:
@@ -268,8 +276,8 @@ class Node:
 
     def end_turn(self) -> None:
         """Tell the actors that no more inputs follow at this moment."""
-        for name in self._turn_enders:
-            self.actors[name].on_turn_end(self._contexts[name])
+        for actor, context in self._turn_enders:
+            actor.on_turn_end(context)
         if self._local:
             self._drain()
             self.end_turn()

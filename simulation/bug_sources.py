@@ -68,7 +68,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "        if full:\n"
             "            from ...storage.records import parse_header\n"
             "\n"
-            "            replica.log.producers.apply(parse_header(batch.batch.data)._replace(base_offset=replica.log.end))\n",
+            "            replica.log.producers.apply(replace(parse_header(batch.batch.data), base_offset=replica.log.end))\n",
         ),
     ),
     "ack-before-replication": (

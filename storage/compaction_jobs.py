@@ -34,6 +34,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 import msgspec
+from msgspec.structs import replace
 
 from .disk import DiskReader
 from .keys import Span, body_of, spans
@@ -43,12 +44,12 @@ from .offset_map import OffsetMap
 from .producer_state import ProducerStates
 from .records import (
     DELETE_HORIZON,
-    HEADER,
     HEADER_SIZE,
     BatchHeader,
     InvalidBatch,
     check_crc,
     compress,
+    parse_header,
     rebuild,
     varint,
 )
@@ -214,7 +215,7 @@ class CleanSegment(msgspec.Struct, frozen=True):
                 before += header.count
                 if kept:
                     parts.append(kept)
-                    headers.append(BatchHeader._make(HEADER.unpack_from(kept)))
+                    headers.append(parse_header(kept))
                 position, offset, epoch = at + header.size, header.next_offset, header.leader_epoch
         except UnreadableSegment as damage:
             return Cleaned(b"", [], position, offset, epoch, damage=str(damage))
@@ -256,13 +257,13 @@ def clean(data: memoryview, header: BatchHeader, rules: Rules, *, needed: bool) 
     else:
         assert horizon is not None, "a horizon is never taken back"
         records = _moved(body, stay, header.base_timestamp - horizon)
-        header = header._replace(base_timestamp=horizon, attributes=header.attributes | DELETE_HORIZON)
+        header = replace(header, base_timestamp=horizon, attributes=header.attributes | DELETE_HORIZON)
     readable = len(records) <= MAX_DECOMPRESSED
     if header.compression:
         records = compress(records, header.compression)
     if not readable or HEADER_SIZE + len(records) > MAX_BATCH:
         return bytes(data), 0  # longer timestamps or weaker compression have made the batch too large
-    return rebuild(header._replace(max_timestamp=newest), records, len(stay)), purged
+    return rebuild(replace(header, max_timestamp=newest), records, len(stay)), purged
 
 
 def _stay(found: list[Span], header: BatchHeader, rules: Rules) -> tuple[list[Span], int]:
@@ -320,7 +321,7 @@ def _batches(reader: DiskReader, part: Slice) -> Iterator[tuple[int, BatchHeader
             raise UnreadableSegment(
                 f"{path}, byte {position + at}: {len(window) - at} bytes are left where a batch begins"
             )
-        header = BatchHeader._make(HEADER.unpack_from(window, at))
+        header = parse_header(window, at)
         if at + header.size > len(window):
             if at:
                 return  # this batch is incomplete here: the next slice begins with it

@@ -128,10 +128,16 @@ class OpenFiles:
         """Return the file if it is open, otherwise None."""
         return self._files.get(path)
 
+    def use(self, path: str) -> OpenFile | None:
+        """Like `get`, but the file becomes the most recently used one."""
+        file = self._files.get(path)
+        if file is not None:
+            self._files.move_to_end(path)
+        return file
+
     def open(self, path: str, flags: int = 0) -> OpenFile:
         """Return the file, and open it if necessary. Raises OSError."""
-        if file := self._files.get(path):
-            self._files.move_to_end(path)
+        if file := self.use(path):
             return file
         while len(self._files) >= self.limit:
             self._drop_one()

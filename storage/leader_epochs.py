@@ -26,11 +26,7 @@ class LeaderEpochCache:
 
     def __init__(self, entries: Iterable[EpochEntry] | None = None) -> None:
         self.entries: list[EpochEntry] = list(entries or ())
-
-    @property
-    def latest(self) -> int:
-        """The newest epoch, or -1 if the list is empty."""
-        return self.entries[-1].epoch if self.entries else -1
+        self.latest = self.entries[-1].epoch if self.entries else -1  # the newest epoch; -1: the list is empty
 
     def assign(self, epoch: int, start: int) -> bool:
         """Begin `epoch` at offset `start`. Entries that began there or later have no records and are removed.
@@ -44,6 +40,7 @@ class LeaderEpochCache:
         while self.entries and self.entries[-1].start >= start:
             self.entries.pop()
         self.entries.append(EpochEntry(epoch, start))
+        self.latest = epoch
         return True
 
     def end_offset_for(self, epoch: int, log_end: int) -> tuple[int, int]:
@@ -75,6 +72,7 @@ class LeaderEpochCache:
         before = len(self.entries)
         while self.entries and self.entries[-1].start >= offset:
             self.entries.pop()
+        self.latest = self.entries[-1].epoch if self.entries else -1
         return len(self.entries) != before
 
     def truncate_from_start(self, offset: int) -> bool:

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from .disk import Buffer
 from .keys import body_of, spans
 from .leader_epochs import LeaderEpochCache
-from .records import HEADER, HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, parse_header
+from .records import HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, parse_header
 from .segment import BadBatch, Segment, batch_fault, walk
 from .segment_chain import SegmentChain
 
@@ -137,7 +137,7 @@ class LogReader:
         chain = self._chain
         if len(window) - at < HEADER_SIZE:
             raise self.corrupt(expected, f"segment {segment.base} is shorter than the {segment.size} bytes it had")
-        header = BatchHeader._make(HEADER.unpack_from(window, at))
+        header = parse_header(window, at)
         fault = stored_fault(header, expected, chain.epochs, chain.start, chain.compacted)
         if fault is None and header.next_offset > segment.end:
             fault = f"the batch ends at {header.next_offset}, its segment at {segment.end}"
@@ -157,7 +157,7 @@ class LogReader:
         position, last = segment.lookup(offset)
         if last is not None:
             data = chain.disk.read(segment.path, position, HEADER_SIZE)
-            header = BatchHeader._make(HEADER.unpack(data)) if len(data) == HEADER_SIZE else None
+            header = parse_header(data) if len(data) == HEADER_SIZE else None
             if header is not None and header.last_offset == last and segment.base <= header.base_offset <= last:
                 return position, header.base_offset
         if chain.compacted and segment.size >= HEADER_SIZE:

@@ -159,12 +159,12 @@ class RealDisk(FileReader):
     def append(self, path: str, data: Buffer | Sequence[Buffer], *, lazy: bool = False) -> Generation:
         if self._failed is not None:
             self._working(f"append to {path}")
-        checked(path)
         buffers = [data] if isinstance(data, ONE_BUFFER) else list(data)
-        if pending := self._overlay.get(path):
-            return self.replace(path, b"".join([pending.data, *buffers]))
-        created = False
-        file = self._cached("append to", path)
+        file, created = self._open.use(path), False
+        if file is None:  # an open file has a valid path, and no pending replacement
+            if pending := self._overlay.get(checked(path)):
+                return self.replace(path, b"".join([pending.data, *buffers]))
+            file = self._cached("append to", path)
         if file is None:
             file, created = self._create(path, lazy=lazy), True
         elif file.linked:

@@ -10,7 +10,6 @@ batch may have the same lengths, so their layout is remembered, and then the loo
 from __future__ import annotations
 
 from functools import cache
-from typing import NamedTuple
 
 import msgspec
 
@@ -28,7 +27,7 @@ _OTHER = -2
 _SHORT = [-1 if byte == 1 else _OTHER if byte & 129 else byte >> 1 for byte in range(256)]
 
 
-class Scan(NamedTuple):
+class Scan(msgspec.Struct, frozen=True, gc=False):
     """A summary of the records of a batch, for its leader. Timestamps are relative to its base timestamp."""
 
     earliest: int

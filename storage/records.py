@@ -26,7 +26,9 @@ from mmap import MAP_PRIVATE, mmap
 from typing import Literal, NamedTuple
 
 import cramjam
+import msgspec
 from crc32c import crc32c
+from msgspec.structs import astuple, replace
 
 from .disk import Buffer
 from .limits import MAX_BATCH, MAX_BATCH_RECORDS, MAX_DECOMPRESSED
@@ -43,6 +45,7 @@ COMPRESSIONS = {"none": NO_COMPRESSION, "gzip": GZIP, "snappy": SNAPPY, "lz4": L
 
 _BASE_OFFSET = struct.Struct(">q")
 _LEADER_EPOCH = struct.Struct(">i")
+_CRC = struct.Struct(">I")
 _PREFIX = struct.Struct(">qiibI")
 _COVERED = struct.Struct(">hiqqqhii")
 _SMALLEST_RECORD = 7
@@ -72,8 +75,8 @@ class Record(NamedTuple):
     offset: int = -1
 
 
-class BatchHeader(NamedTuple):
-    """The first 61 bytes of a batch."""
+class BatchHeader(msgspec.Struct, frozen=True, gc=False):
+    """The first 61 bytes of a batch. Python reads the fields of a struct faster than those of a named tuple."""
 
     base_offset: int
     length: int
@@ -87,7 +90,7 @@ class BatchHeader(NamedTuple):
     producer_id: int
     producer_epoch: int
     base_sequence: int
-    count: int  # type: ignore[assignment]  # tuples have a method of this name
+    count: int
 
     @property
     def size(self) -> int:
@@ -136,15 +139,11 @@ class BatchHeader(NamedTuple):
         return self.base_timestamp if self.attributes & DELETE_HORIZON else None
 
 
-# `_make` without its check of the length.
-_new: Callable[[type[BatchHeader], tuple[int, ...]], BatchHeader] = tuple.__new__
-
-
 def parse_header(data: Buffer, position: int = 0) -> BatchHeader:
     """Parse the header at `position`. Checks only that there are enough bytes."""
     if position < 0 or len(data) - position < HEADER_SIZE:
         raise InvalidBatch("too_short", f"a batch header has {HEADER_SIZE} bytes, found {max(0, len(data) - position)}")
-    return _new(BatchHeader, HEADER.unpack_from(data, position))
+    return BatchHeader(*HEADER.unpack_from(data, position))
 
 
 def header_fault(header: BatchHeader, max_bytes: int = MAX_BATCH) -> str | None:
@@ -182,7 +181,7 @@ def check_incoming(buf: Buffer, max_bytes: int = MAX_BATCH) -> BatchHeader:
         )
     if len(buf) > max_bytes:
         raise InvalidBatch("too_large", f"a batch of {len(buf)} bytes is larger than {max_bytes} (max.message.bytes)")
-    if header.size != len(buf):
+    if 12 + header.length != len(buf):
         raise InvalidBatch("bad_length", f"the batch says it has {header.size} bytes, found {len(buf)}")
     if header.count < 1 or header.count != header.last_offset_delta + 1:
         raise InvalidBatch("bad_count", f"{header.count} records do not fill {header.last_offset_delta + 1} offsets")
@@ -206,8 +205,8 @@ def patch(buf: bytearray | memoryview, base_offset: int, leader_epoch: int) -> N
 def set_max_timestamp(buf: bytearray | memoryview, header: BatchHeader, timestamp: int, *, append_time: bool) -> None:
     """Set the max timestamp of a batch, whether it counts for all records, and the new CRC."""
     attributes = header.attributes & ~_LOG_APPEND_TIME | (_LOG_APPEND_TIME if append_time else 0)
-    _COVERED.pack_into(buf, CRC_FROM, attributes, *header[6:8], timestamp, *header[9:])
-    _PREFIX.pack_into(buf, 0, *header[:4], crc32c(memoryview(buf)[CRC_FROM:]))
+    HEADER.pack_into(buf, 0, *astuple(replace(header, attributes=attributes, max_timestamp=timestamp)))
+    _CRC.pack_into(buf, CRC_FROM - _CRC.size, crc32c(memoryview(buf)[CRC_FROM:]))
 
 
 def iter_headers(data: Buffer) -> Iterator[tuple[int, BatchHeader]]:
@@ -315,7 +314,7 @@ def rebuild(header: BatchHeader, records: bytes, count: int) -> bytes:
     records the batch is only a header.
     """
     attributes = header.attributes if count else header.attributes & ~(_COMPRESSION | DELETE_HORIZON)
-    covered = _COVERED.pack(attributes, header.last_offset_delta, *header[7:12], count)
+    covered = HEADER.pack(*astuple(replace(header, attributes=attributes, count=count)))[CRC_FROM:]
     crc = crc32c(records, crc32c(covered))
     prefix = _PREFIX.pack(header.base_offset, len(covered) + len(records) + 9, header.leader_epoch, 2, crc)
     return b"".join((prefix, covered, records))

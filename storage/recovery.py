@@ -40,7 +40,7 @@ from crc32c import crc32c
 from .disk import DiskReader
 from .leader_epochs import EpochEntry, LeaderEpochCache
 from .producer_state import ProducerStates
-from .records import HEADER, HEADER_SIZE, BatchHeader
+from .records import HEADER_SIZE, BatchHeader, parse_header
 from .segment import SNAPSHOT_SUFFIX, BadBatch, Segment, batch_fault, segments_in, snapshot_path, timeindex_path, walk
 from .settings import LogSettings
 
@@ -309,7 +309,7 @@ class _Recovery:
         data = self.reader.read(segment.path, 0, HEADER_SIZE)
         if len(data) < HEADER_SIZE:
             raise _Corrupt(f"segment {segment.base} has {size} bytes, but was durable up to {next_base}")
-        header = BatchHeader._make(HEADER.unpack(data))
+        header = parse_header(data)
         fault = batch_fault(header, segment.base, -1, self.compacted)
         expected = self.epochs.epoch_at(max(header.base_offset, self.log_start))
         if fault is None and header.next_offset > self.log_start and header.leader_epoch != expected:

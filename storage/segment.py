@@ -20,7 +20,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
 
 from .disk import DiskReader, Generation
-from .records import HEADER, HEADER_SIZE, BatchHeader, check_crc, header_fault, parse_header
+from .records import HEADER_SIZE, BatchHeader, check_crc, header_fault, parse_header
 
 SEGMENT_NAME = re.compile(r"(\d{20})\.log")
 SWAP_NAME = re.compile(r"(\d{20})-(\d{20})\.swap")
@@ -132,7 +132,8 @@ def walk(
             if len(window) < HEADER_SIZE:
                 raise BadBatch(position, expected, f"{len(window)} bytes are left where a batch should begin")
         header = parse_header(window, at)
-        base, length, leader_epoch, magic, _, _, delta, *_, count = header
+        base, length, leader_epoch, count = header.base_offset, header.length, header.leader_epoch, header.count
+        delta, magic = header.last_offset_delta, header.magic
         usual = base == expected and magic == 2 and count == delta + 1 > 0 and HEADER_SIZE - 12 <= length < WINDOW
         if not usual or leader_epoch < epoch or leader_epoch < 0:
             fault = batch_fault(header, expected, epoch, compacted)
@@ -400,11 +401,11 @@ class Segment:
         data = reader.read(self.path, position, HEADER_SIZE) if position < limit else b""
         if len(data) < HEADER_SIZE:
             return None
-        header = BatchHeader._make(HEADER.unpack(data))
+        header = parse_header(data)
         if header_fault(header) or header.last_offset != self.base + relative or header.base_offset < self.base:
             return None
         return header
 
     def _first_timestamp(self, reader: DiskReader) -> int:
         data = reader.read(self.path, 0, HEADER_SIZE)
-        return BatchHeader._make(HEADER.unpack(data)).max_timestamp if len(data) == HEADER_SIZE else -1
+        return parse_header(data).max_timestamp if len(data) == HEADER_SIZE else -1

@@ -20,7 +20,7 @@ from crc32c import crc32c
 from .disk import Buffer, HeldFile
 from .leader_epochs import LeaderEpochCache
 from .reading import CorruptLog, LogReader, stored_fault
-from .records import CRC_FROM, HEADER, HEADER_SIZE, BatchHeader
+from .records import CRC_FROM, HEADER_SIZE, BatchHeader, parse_header
 from .segment_chain import SegmentChain
 
 
@@ -100,7 +100,7 @@ class StoredRecords:
     def _header(self, data: memoryview, at: int) -> BatchHeader:
         if len(data) - at < HEADER_SIZE:
             raise self._corrupt(f"{len(data) - at} bytes are left where a batch should begin")
-        header = BatchHeader._make(HEADER.unpack_from(data, at))
+        header = parse_header(data, at)
         fault = stored_fault(header, self.offset, self._epochs, self._start, self._compacted)
         if fault is None and self._position + at + header.size > self._end:
             fault = f"a batch of {header.size} bytes ends behind the last one that was asked for"

@@ -30,4 +30,5 @@ _shift_ms = 0
 
 def now_and_wall() -> tuple[Millis, Millis]:
     """Read the monotonic clock and the wall clock, in the form that a node expects."""
-    return Millis(time.clock_gettime_ns(_MONOTONIC) // 1_000_000), Millis(time.time_ns() // 1_000_000 + _shift_ms)
+    now, wall = time.clock_gettime_ns(_MONOTONIC) // 1_000_000, time.time_ns() // 1_000_000 + _shift_ms
+    return now, wall  # type: ignore[return-value]  # a call of `Millis` takes as long as reading a clock

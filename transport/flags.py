@@ -6,14 +6,13 @@ from __future__ import annotations
 
 import zmq
 from zmq.backend import Socket as Backend
+from zmq.backend import zmq_poll
 
 READABLE = int(zmq.POLLIN)
 WRITABLE = int(zmq.POLLOUT)
+_BOTH = READABLE | WRITABLE
 AT_ONCE = int(zmq.NOBLOCK)
 MORE = int(zmq.NOBLOCK) | int(zmq.SNDMORE)
-
-_EVENTS = int(zmq.EVENTS)
-_get = Backend.get
 
 send_frame = Backend.send
 """`send_frame(socket, data, flags, copy, track)`: like `Socket.send`, but without support for groups."""
@@ -26,6 +25,5 @@ def events_of(socket: zmq.Socket[bytes]) -> int:
     """Return whether the socket is READABLE and WRITABLE now. Call this again after each use of the socket, because the
     file descriptor does not signal every change.
     """
-    events = _get(socket, _EVENTS)
-    assert isinstance(events, int), "ZMQ_EVENTS is a number"
-    return events
+    ready = zmq_poll([(socket, _BOTH)], 0)  # it reads ZMQ_EVENTS, and pyzmq looks up no option in its enumeration
+    return ready[0][1] if ready else 0

@@ -12,25 +12,27 @@ import zmq
 from ..storage.disk import Buffer
 from .codec import MAX_FRAMES
 from .flags import AT_ONCE, receive_frame
-from .send_budget import MAX_MESSAGE, ZERO_COPY
+from .send_budget import MAX_MESSAGE, ZERO_COPY, Counters
 
 SKIP_AT_ONCE = 2_000
 """The frames of a refused message that are dropped in one step. This takes about 2 ms."""
 
 
 class Inbox:
-    """Reads the messages of a socket. Call `receive` when the socket may be readable."""
+    """Reads the messages of a socket. Call `receive` when the socket may be readable. With `labelled`, each message
+    begins with a routing id (ROUTER) or a topic (SUB).
+    """
 
-    __slots__ = ("_skipping", "_socket", "refused")
+    __slots__ = ("_counters", "_labelled", "_skipping", "_socket")
 
-    def __init__(self, socket: zmq.Socket[bytes]) -> None:
+    def __init__(self, socket: zmq.Socket[bytes], counters: Counters, *, labelled: bool) -> None:
         self._socket = socket
         self._skipping = False
-        self.refused = 0  # messages with too many frames or bytes
+        self._counters = counters
+        self._labelled = labelled
 
-    def receive(self, *, labelled: bool) -> tuple[zmq.Frame | None, list[Buffer]] | None:
-        """Return the next message as a label and its frames. The label is the routing id (ROUTER) or the topic (SUB),
-        and None for other sockets.
+    def receive(self) -> tuple[zmq.Frame | None, list[Buffer]] | None:
+        """Return the next message as its label and its frames. The label is None if the socket has no labels.
 
         Returns None if there is no message, or only a part of a refused one. Call this again as long as the socket is
         readable.
@@ -43,7 +45,7 @@ class Inbox:
         except zmq.Again:  # the wakeup had another reason, or the connection closed and its message is gone
             return None
         label: zmq.Frame | None = None
-        if labelled:
+        if self._labelled:
             label = frame
             if not frame.more:
                 return label, []
@@ -53,14 +55,14 @@ class Inbox:
         while frame.more:
             if len(frames) >= MAX_FRAMES or size > MAX_MESSAGE:
                 self._skipping = True
-                self.refused += 1
+                self._counters.malformed += 1
                 return None
             frame = receive_frame(self._socket, AT_ONCE, False)
             length = len(frame)
             size += length
             frames.append(frame.bytes if length < ZERO_COPY else frame.buffer)
         if size > MAX_MESSAGE:
-            self.refused += 1
+            self._counters.malformed += 1
             return None
         return label, frames
 

@@ -29,7 +29,7 @@ class Peer:
         self.endpoint = endpoint
         self.place = endpoint if place is None else place  # the address to connect to, which may be a proxy
         self.socket = socket
-        self.inbox = Inbox(socket)
+        self.inbox = Inbox(socket, counters, labelled=False)
         self.monitor: SocketMonitor | None = None  # None: the peer is not watched
         self.kept = False  # the peer is watched, so its connection is never closed for being idle
         self.connected = False  # as the monitor reported last
@@ -38,14 +38,9 @@ class Peer:
         self.used = now
         self._counters = counters
         self._lent = UnreleasedBytes()
-        # waiting messages: since when, frames, bytes
-        self._waiting: deque[tuple[float, Sequence[Buffer], int]] = deque()
+        # The messages that wait until the socket is connected or has room: since when, frames, bytes.
+        self.waiting: deque[tuple[float, Sequence[Buffer], int]] = deque()
         self._waiting_bytes = 0
-
-    @property
-    def waiting(self) -> bool:
-        """Whether messages wait until the socket is connected or has room."""
-        return bool(self._waiting)
 
     def send(self, frames: Sequence[Buffer], size: int, now: float) -> None:
         """Send a message now, or keep it until the socket accepts it. If too many bytes are waiting, drop the message
@@ -54,25 +49,25 @@ class Peer:
         self.used = now
         if self._waiting_bytes + size + self._lent.bytes > PEER_BYTES:
             self._counters.over_budget += 1
-        elif self._waiting or not self._push(frames):
-            self._waiting.append((now, frames, size))
+        elif self.waiting or not self._push(frames):
+            self.waiting.append((now, frames, size))
             self._waiting_bytes += size
 
     def flush(self) -> None:
         """Send waiting messages, as long as ZeroMQ accepts them."""
-        while self._waiting and self._push(self._waiting[0][1]):
-            self._waiting_bytes -= self._waiting.popleft()[2]
+        while self.waiting and self._push(self.waiting[0][1]):
+            self._waiting_bytes -= self.waiting.popleft()[2]
 
     def expire(self, now: float) -> None:
         """Drop messages that have waited longer than MAX_AGE."""
-        while self._waiting and self._waiting[0][0] + MAX_AGE <= now:
-            self._waiting_bytes -= self._waiting.popleft()[2]
+        while self.waiting and self.waiting[0][0] + MAX_AGE <= now:
+            self._waiting_bytes -= self.waiting.popleft()[2]
             self._counters.expired += 1
 
     def close(self, linger_ms: int) -> None:
         """Close the connection, and drop the waiting messages."""
-        self._counters.cut_off += len(self._waiting)
-        self._waiting.clear()
+        self._counters.cut_off += len(self.waiting)
+        self.waiting.clear()
         assert self.monitor is None, "unwatch it first"
         self.socket.close(linger_ms)
 

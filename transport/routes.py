@@ -35,7 +35,7 @@ class Routes:
 
     def __init__(self, socket: zmq.Socket[bytes], monitor: SocketMonitor, counters: Counters) -> None:
         self.socket = socket
-        self.inbox = Inbox(socket)
+        self.inbox = Inbox(socket, counters, labelled=True)
         self.monitor = monitor
         self._counters = counters
         self._by_id: dict[bytes, _Route] = {}

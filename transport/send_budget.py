@@ -63,7 +63,7 @@ class Counters(msgspec.Struct):
 
 def size_of(frames: Sequence[Buffer]) -> int:
     """Return the bytes of all frames of a message."""
-    return len(frames[0]) if len(frames) == 1 else sum(map(len, frames))
+    return sum(map(len, frames))
 
 
 def sendable(frames: Sequence[Buffer], size: int) -> bool:

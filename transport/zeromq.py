@@ -92,7 +92,7 @@ class Listener(Protocol):
 class _Line:
     """A socket that the node reads from, with its state in the event loop."""
 
-    __slots__ = ("descriptor", "inbox", "peer", "queued", "socket", "touched")
+    __slots__ = ("descriptor", "inbox", "peer", "queued", "socket")
 
     def __init__(self, socket: zmq.Socket[bytes], inbox: Inbox, peer: Peer | None = None) -> None:
         self.socket = socket
@@ -100,7 +100,6 @@ class _Line:
         self.inbox = inbox
         self.peer = peer
         self.queued = False  # it is in the queue of readable sockets
-        self.touched = False  # its ZMQ_EVENTS must be read again
 
 
 class Sockets:
@@ -134,7 +133,7 @@ class Sockets:
         self._subscribed: set[str] = set()
         self._peers: dict[str, _Line] = {}
         self.readable: deque[_Line] = deque()  # call `receive` while there are any
-        self.touched: list[_Line] = []  # call `settle` if there are any
+        self.touched: dict[_Line, None] = {}  # their ZMQ_EVENTS must be read again: call `settle` if there are any
         self._watcher = FailureDetector(loop, self._context, listener.peer_disconnected, listener.peer_back)
         self._expiry: asyncio.TimerHandle | None = None
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep)
@@ -169,7 +168,7 @@ class Sockets:
             socket = new_socket(self._context, zmq.SUB, endpoint)
             for topic in self._topics:
                 socket.setsockopt(zmq.SUBSCRIBE, topic)
-            self._subscriber = self._open(_Line(socket, Inbox(socket)))
+            self._subscriber = self._open(_Line(socket, Inbox(socket, self.counters, labelled=True)))
         if "[" in endpoint:
             self._subscriber.socket.setsockopt(zmq.IPV6, 1)
         if not _connect(self._subscriber.socket, self._place_of(endpoint)):
@@ -202,7 +201,7 @@ class Sockets:
     def send(self, to: str, envelope: Envelope) -> None:
         """Send a message to an endpoint or a route. It may be delayed or dropped. Call `settle` afterwards."""
         frames = self._codec.encode(envelope)
-        size = size_of(frames)
+        size = len(frames[0]) if len(frames) == 1 else size_of(frames)
         if size > MAX_FRAME and not sendable(frames, size):
             self.counters.too_large += 1
         elif to.startswith("@"):
@@ -227,10 +226,8 @@ class Sockets:
         """
         line = self.readable.popleft()
         line.queued = False
-        self._touch(line)
-        refused = line.inbox.refused
-        found = line.inbox.receive(labelled=line.peer is None)
-        self.counters.malformed += line.inbox.refused - refused
+        self.touched[line] = None
+        found = line.inbox.receive()
         if found is None:
             return None
         label, frames = found
@@ -258,9 +255,8 @@ class Sockets:
     def settle(self) -> bool:
         """Check all sockets that were used since the last call. Return whether there may be messages to `receive`."""
         while self.touched:
-            touched, self.touched = self.touched, []
+            touched, self.touched = self.touched, {}
             for line in touched:
-                line.touched = False
                 self._look(line)
         return bool(self.readable)
 
@@ -297,7 +293,7 @@ class Sockets:
 
     def _open(self, line: _Line) -> _Line:
         self._loop.add_reader(line.descriptor, self._woken, line)
-        self._touch(line)
+        self.touched[line] = None
         # messages that arrived before `add_reader` may not signal the descriptor
         self._loop.call_soon(self._opened, line)
         return line
@@ -324,18 +320,13 @@ class Sockets:
             self.readable.append(line)
         if events & WRITABLE and line.peer is not None and line.peer.waiting:
             line.peer.flush()
-            self._touch(line)
-
-    def _touch(self, line: _Line) -> None:
-        if not line.touched:
-            line.touched = True
-            self.touched.append(line)
+            self.touched[line] = None
 
     def _reply(self, to: str, frames: Sequence[Buffer], size: int) -> None:
         if self._routes is None or self._router is None:
             self.counters.unroutable += 1
             return
-        self._touch(self._router)
+        self.touched[self._router] = None
         if not self._routes.send(to, frames, size):
             self._listener.route_gone(to)
 
@@ -344,7 +335,7 @@ class Sockets:
         if line is None or line.peer is None:
             self.counters.unroutable += 1
             return
-        self._touch(line)
+        self.touched[line] = None
         line.peer.send(frames, size, self._loop.time())
         if line.peer.waiting and self._expiry is None:
             self._expiry = self._loop.call_later(MAX_AGE, self._expire)
@@ -410,8 +401,7 @@ class Sockets:
         self._watcher.unwatch(line.peer)
         if line.queued:
             self.readable.remove(line)
-        if line.touched:
-            self.touched.remove(line)
+        self.touched.pop(line, None)
         del self._peers[line.peer.endpoint]
         line.peer.close(linger_ms)
 
@@ -422,7 +412,7 @@ class Sockets:
         for line in self._peers.values():
             if line.peer is not None and line.peer.waiting:
                 line.peer.expire(now)
-                waiting = waiting or line.peer.waiting
+                waiting = waiting or bool(line.peer.waiting)
         if waiting:
             self._expiry = self._loop.call_later(MAX_AGE / 4, self._expire)
 

@@ -15,6 +15,8 @@ from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis
 from ..messages import Partition, Produced, ProducedBatch
 
+_NONE = ErrorCode.NONE  # access to an enum member is slow
+
 
 class _DelayedProduce(msgspec.Struct, frozen=True):
     end: int
@@ -68,9 +70,7 @@ class ProducePurgatory:
         while acks and acks[0].end <= hw:
             ack = acks.popleft()
             assert ack.epoch == epoch, f"an acknowledgement of epoch {ack.epoch} in epoch {epoch}"
-            self._leave(
-                ack, ProducedBatch(partition, ErrorCode.NONE, ack.base_offset, log_start, append_time=ack.append_time)
-            )
+            self._leave(ack, ProducedBatch(partition, _NONE, ack.base_offset, log_start, append_time=ack.append_time))
         if acks is not None and not acks:
             del self._acks[partition]
 

@@ -11,7 +11,9 @@ Every topic config of Kafka 4.4 is here. Those that change nothing that a reader
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Literal, NamedTuple, cast
+from typing import Literal, cast
+
+import msgspec
 
 from .config_definition import BOOLEAN, INT_MAX, LONG_MAX, ConfigDefinition
 
@@ -217,7 +219,7 @@ def normalized(configs: Mapping[str, str], definitions: Mapping[str, ConfigDefin
     return stored
 
 
-class RecordRules(NamedTuple):
+class RecordRules(msgspec.Struct, frozen=True):
     """The configs that a leader applies to each new batch, as numbers. None: the config is not set."""
 
     append_time: bool = False

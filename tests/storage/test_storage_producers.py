@@ -7,6 +7,7 @@ import tracemalloc
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from barnabas.storage.producer_state import REPEATS_MS, ProducerStates, Remembered, SequenceCheck
 from barnabas.storage.records import MAX_SEQUENCE, BatchHeader, Record, encode_batch, parse_header
@@ -101,7 +102,7 @@ def test_a_producer_that_writes_nothing_for_so_long_is_forgotten() -> None:
 
 def test_a_start_finds_producers_as_old_as_their_records_and_keeps_them_long_enough_to_repeat() -> None:
     day = 86_400_000
-    old, new = header(0, pid=1), header(0, pid=2)._replace(max_timestamp=10 * day)
+    old, new = header(0, pid=1), replace(header(0, pid=2), max_timestamp=10 * day)
     known = states(old, new)
     assert known.expire(0, 10 * day, day) == 0
     assert known.expire(REPEATS_MS - 1, 10 * day, day) == 0
@@ -112,7 +113,7 @@ def test_a_start_finds_producers_as_old_as_their_records_and_keeps_them_long_eno
 
 
 def test_a_clock_that_is_wrong_at_the_start_keeps_nobody_for_longer() -> None:
-    known = states(header(0)._replace(max_timestamp=10**15))
+    known = states(replace(header(0), max_timestamp=10**15))
     known.expire(0, 5, 1000)
     assert known.expire(1000, 5, 1000) == 1
 
@@ -123,7 +124,7 @@ def test_the_memory_of_producers_is_given_back() -> None:
     try:
         known.expire(0, 0, 1000)
         for pid in range(20_000):
-            known.apply(first._replace(producer_id=pid))
+            known.apply(replace(first, producer_id=pid))
         known.expire(1, 0, 1000)
         used = tracemalloc.get_traced_memory()[0]
         assert known.expire(1001, 0, 1000) == 20_000

@@ -12,6 +12,8 @@ from functools import cache
 from importlib import import_module
 from typing import Any, NamedTuple
 
+import msgspec
+
 from ...storage.disk import Buffer
 from .api_keys import API_VERSIONS, APIS, Api
 from .wire import CompactReader, CompactWriter, Malformed, Reader, Records, Schema, Writer
@@ -45,7 +47,7 @@ def messages(api: Api) -> Messages:
     )
 
 
-class Header(NamedTuple):
+class Header(msgspec.Struct, frozen=True):
     """The header of a request. The response must repeat the correlation id."""
 
     api: Api

@@ -148,7 +148,7 @@ class Connection(asyncio.BufferedProtocol):
         self.active = self._listener.now
         self._listener.counted.bytes_in += nbytes
         if self._frame is None:
-            self._parse(self._start + bytes(self._listener.scratch[:nbytes]))
+            self._parse(self._start + self._listener.scratch[:nbytes])
         else:
             self._filled += nbytes
             self._fill()

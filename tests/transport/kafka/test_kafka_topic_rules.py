@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas import Cluster
 from barnabas.actors.broker import writes
@@ -76,7 +77,7 @@ def test_records_that_cannot_be_parsed_are_refused_despite_a_right_crc(client: K
 
 def test_the_leader_corrects_a_max_timestamp_that_the_producer_left_unset(client: KafkaClient) -> None:
     topic, data = client.create("unset"), batch(b"x", timestamp=77)
-    client.produce("unset", rebuild(parse_header(data)._replace(max_timestamp=-1), data[HEADER_SIZE:], 1))
+    client.produce("unset", rebuild(replace(parse_header(data), max_timestamp=-1), data[HEADER_SIZE:], 1))
     assert bytes(client.fetch(topic).records)[16:] == data[16:]
 
 

@@ -7,6 +7,7 @@ import struct
 from typing import get_args
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas import Admin, Cluster
 from barnabas.actors.groups import records as stored
@@ -69,9 +70,9 @@ def test_a_record_that_kafka_cannot_express_leaves_a_gap(key):
 
 def test_a_compacted_batch_keeps_its_header():
     data = encode_entries([COMMIT], 99)
-    header = parse_header(data)._replace(base_offset=40, leader_epoch=3, last_offset_delta=5, attributes=DELETE_HORIZON)
+    header = replace(parse_header(data), base_offset=40, leader_epoch=3, last_offset_delta=5, attributes=DELETE_HORIZON)
     found = translated(rebuild(header, data[HEADER_SIZE:], 1))
-    assert parse_header(found)._replace(length=0, crc=0) == header._replace(length=0, crc=0)
+    assert replace(parse_header(found), length=0, crc=0) == replace(header, length=0, crc=0)
     assert [record.offset for record in decode_batch(found)] == [40]
 
 

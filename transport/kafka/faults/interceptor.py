@@ -154,4 +154,4 @@ def _without_records(request: ProduceRequest) -> dict[str, object]:
 def _batch(records: Buffer | None) -> dict[str, int] | None:
     if records is None or len(records) < HEADER_SIZE:
         return None
-    return parse_header(records)._asdict()
+    return asdict(parse_header(records))
