@@ -8,6 +8,10 @@ trip per partition. A new high watermark alone is sent with the next records, or
 After an error or a divergence, the partition leaves the session until the follower lists it again. After records, the
 follower gets no more records of the partition until it lists it again. It may have sent another request before it
 received these records. Its known position is then outdated, and it would get the same records twice.
+
+A broker may become the leader of a partition between a request and its answer. The request has not counted as progress
+then, so the answer must make the follower list the partition again. Otherwise the leader would not hear of it before
+the next write.
 """
 
 from __future__ import annotations
@@ -53,6 +57,7 @@ class FetchSession:
         # Partitions whose records were sent, and that the follower has not listed again since.
         self.given: dict[Partition, None] = {}
         self.stale: dict[Partition, None] = {}  # partitions whose high watermark is outdated at the follower
+        self.uncounted: set[Partition] = set()  # partitions listed for an epoch that this broker did not lead
         self.delayed: tuple[Address, Fetch] | None = None
         self.timed = False  # the timer of the delayed request is set
         self.stale_since = 0  # when the first of the outdated high watermarks moved
@@ -102,6 +107,7 @@ class FetchSessions:
             session.ready.pop(partition, None)
             session.given.pop(partition, None)
             session.stale.pop(partition, None)
+            session.uncounted.discard(partition)
         for part in fetch.wanted:
             session.wanted[part.partition] = part
             session.ready[part.partition] = None
@@ -193,6 +199,9 @@ class FetchSessions:
                 asked = (wanted, 0 if given else left)
                 if (part := read.get(asked)) is None:
                     part = read[asked] = self._answerer(*asked, ctx)
+                if partition in session.uncounted:
+                    session.uncounted.remove(partition)
+                    part = _make_list_again(wanted, part)
             session.ready.pop(partition, None)
             if part is None:
                 continue
@@ -224,3 +233,10 @@ class FetchSessions:
             ctx.cancel_timer(FetchSessionTimer(replica))
         ctx.send(sender, Fetched(fetch.id, _NONE, session.id, fetch.sequence, parts))
         return True
+
+
+def _make_list_again(wanted: FetchPartition, part: FetchedPartition | None) -> FetchedPartition:
+    """Return this answer if the follower lists the partition again after it, and otherwise a refusal."""
+    if part is not None and (part.records is not None or part.error is not _NONE or part.diverging is not None):
+        return part
+    return FetchedPartition(wanted.partition, ErrorCode.UNKNOWN_LEADER_EPOCH, wanted.leader_epoch, -1, -1)

@@ -60,8 +60,10 @@ class FollowerFetches:
             replica = self._replicas.get(wanted.partition)
             leading = None if replica is None else replica.leading
             if replica is None or leading is None:
+                session.uncounted.add(wanted.partition)
                 continue
             if wanted.leader_epoch != leading.epoch:
+                session.uncounted.add(wanted.partition)
                 continue
             try:
                 if leading.check(wanted) is None:
