@@ -448,6 +448,13 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "pass",
         ),
     ),
+    "early-fetch-is-lost": (
+        Change(
+            "actors.replication.fetch_sessions",
+            "if partition in session.uncounted:",
+            "if False:",
+        ),
+    ),
     "damaged-log-stays-in-its-epoch": (
         Change(
             "actors.controller.partition_elections",

@@ -179,6 +179,10 @@ BUGS = (
         ("L6",),
     ),
     Bug(
+        "early-fetch-is-lost", 0, "our own", "a fetch that comes just before the role is neither counted nor refused",
+        ("L6",),
+    ),
+    Bug(
         "expire-one-by-one", 22, "KAFKA-13173", "of several sessions that end at once, each is dealt with by itself",
         ("P19",), scenarios.sessions_that_end_at_once,
     ),

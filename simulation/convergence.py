@@ -12,17 +12,21 @@
 To test L10, some runs stop a few servers permanently after the cluster has recovered. A majority of the controllers
 remains, and for each partition at least min.insync.replicas replicas. Then the conditions above must become true
 without the stopped servers.
+
+A write makes followers fetch again, and so hides a follower that is stuck. For this reason some runs restart servers
+after the last write, and L6 must become true once more.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from random import Random
 from typing import TYPE_CHECKING
 
 from ..actors.messages import Partition
 from .invariants.replica_logs import ReplicaLog
 from .state_views import images_of, raft_of, replicas_of
+from .world import Micros
 
 if TYPE_CHECKING:
     from .run import Simulation
@@ -40,6 +44,7 @@ again in the meantime.
 
 SOMEBODY_LEAVES = 0.3
 OFTEN_LEAVES = 0.7  # in an intense run
+QUIET_RESTART = 0.5  # the share of runs that restart servers after the last write
 
 
 def somebody_leaves(run: Simulation, random: Random) -> bool:
@@ -64,6 +69,15 @@ def leavers(run: Simulation, random: Random) -> list[str]:
         if _enough(run, {*dead, name}):
             dead.append(name)
     return sorted(dead)
+
+
+def quiet_restarts(names: Sequence[str], random: Random) -> dict[str, Micros]:
+    """Choose servers to restart after the last write, each with its time until the start: none, all or some."""
+    if random.random() >= QUIET_RESTART:
+        return {}
+    chosen = random.sample(names, random.choice((len(names), random.randint(1, len(names)))))
+    longest_us = random.choice((1_000, 100_000, 1_000_000))
+    return {name: random.randint(1, longest_us) for name in sorted(chosen)}
 
 
 def _enough(run: Simulation, dead: Collection[str]) -> bool:
@@ -98,6 +112,13 @@ class Convergence:
         brokers = self._run.metadata.brokers
         numbers = [int(name[1:]) for name in self._run.machines.brokers if name not in self.dead]
         return all(number in brokers and not brokers[number].fenced for number in numbers)
+
+    def registered_since(self, names: Collection[str]) -> Callable[[], bool]:
+        """Return a condition: the brokers among these servers have registered again since this call."""
+        metadata = self._run.metadata
+        numbers = [int(name[1:]) for name in names if name in self._run.machines.brokers]
+        epochs = {number: metadata.brokers[number].epoch for number in numbers}
+        return lambda: all(metadata.brokers[number].epoch > epoch for number, epoch in epochs.items())
 
     def informed(self) -> bool:
         """L3: Return whether all running nodes have the latest committed metadata."""

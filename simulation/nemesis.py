@@ -14,7 +14,7 @@ From then on everything works, and the cluster must recover.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from random import Random
 
@@ -91,13 +91,15 @@ class Nemesis(NullObserver):
         world.holds_for_next_life = lambda source, target: held.random() < swarm.times.held_for_next_life
 
     def begin(self, *, draw: bool = True) -> None:
-        """Set the clocks. If `draw` is true, also start to inject random faults after a second. Call this before the
-        run.
+        """Set the clocks and the duration of turns. If `draw` is true, also start to inject random faults after a
+        second. Call this before the run.
         """
         clocks, times = self.world.random("clocks"), self.swarm.times
         for name in [*self.servers, *self.clients]:
             drift = clocks.randint(-times.drift_ppm, times.drift_ppm)
             self.world.hosts[name].clock = Clock(drift, clocks.randint(-times.skew_ms, times.skew_ms))
+        for name in self.servers:
+            self.world.hosts[name].turn_us = times.turn_us
         self.world.at(WATCH_US, self._watch)
         if draw:
             self.world.at(1_000_000, self._next, first=True)
@@ -108,6 +110,12 @@ class Nemesis(NullObserver):
         for name in names:
             self._note("leave", name)
             self.world.crash(name)
+
+    def restart(self, downs_us: Mapping[str, Micros]) -> None:
+        """Kill these servers after everything was repaired, and start each again after its time."""
+        for name, down_us in downs_us.items():
+            self._note("restart", f"{name}: no client writes")
+            self.kill(name, down_us)
 
     def heal(self) -> None:
         """Repair everything: all processes run, the network works, disks have room, and clocks have their

@@ -29,7 +29,7 @@ from ..storage.memory_disk import Killed
 from . import beyond_budget as beyond
 from .analysis import analyse
 from .beyond_budget import BeyondChecker
-from .convergence import L1_S, L2_S, L3_S, Convergence, leavers, somebody_leaves
+from .convergence import L1_S, L2_S, L3_S, Convergence, leavers, quiet_restarts, somebody_leaves
 from .fault import Fault
 from .fault_budget import LEAST_WORK, ClusterBudget
 from .history import Op
@@ -243,6 +243,8 @@ class Simulation:
             waiting = [words for workload in workloads if (words := workload.converged())]
             only = bool(waiting) and well.replicated()
             wrong.append(self._late(waiting[0] if only else f"L6: not converged: {well.state()}"))
+        if self.options.faults and not wrong:
+            wrong += self._recovers_without_writes(well)
         for workload in workloads:
             workload.conclude()
         if not self._until(lambda: all(workload.concluded() for workload in workloads), seldom=True):
@@ -269,6 +271,18 @@ class Simulation:
         if not self._until(lambda: self.workload.acknowledged >= goal):
             wrong.append(self._late(f"L5, L10: writes are not acknowledged: {well.state()}"))
         return wrong
+
+    def _recovers_without_writes(self, well: Convergence) -> list[str]:
+        """In some runs, restart servers and check that all replicas get in sync again. Return the failures."""
+        running = [name for name in self.machines.names if name not in well.dead]
+        downs_us = quiet_restarts(running, self.world.random("quiet restarts"))
+        if not downs_us:
+            return []
+        registered = well.registered_since(downs_us)
+        self.nemesis.restart(downs_us)
+        if self._until(lambda: registered() and well.governed() and well.informed() and well.in_sync(), seldom=True):
+            return []
+        return [self._late(f"L6: not converged after a restart without writes: {well.state()}")]
 
     def _give_up(self) -> None:
         for workload in self.workloads.values():

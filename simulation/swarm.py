@@ -77,7 +77,7 @@ class Shape(msgspec.Struct, frozen=True):
 
 
 class Times(msgspec.Struct, frozen=True):
-    """The durations of flushes, the delay until a disconnect is detected, and the errors of clocks."""
+    """The durations of flushes and turns, the delay until a disconnect is detected, and the errors of clocks."""
 
     flush_min_us: int = 100
     flush_mean_us: int = 500
@@ -88,6 +88,7 @@ class Times(msgspec.Struct, frozen=True):
     held_for_next_life: float = 0.0
     skew_ms: int = 0  # the largest initial difference between wall clocks
     drift_ppm: int = 0  # the largest difference between the speeds of monotonic clocks
+    turn_us: int = 0  # the duration of a server's turn; 0: a turn has only the inputs that wait at its start
 
 
 class Swarm(msgspec.Struct, frozen=True):
@@ -137,7 +138,7 @@ class Swarm(msgspec.Struct, frozen=True):
                 f"  disks     flush {times.flush_min_us}-{times.flush_mean_us} µs, slow {times.slow_flush:.1%}"
                 f" up to {times.slow_flush_us / 1e6:.1f} s; hints of death after {times.gone_us / 1000:.0f} ms,"
                 f" lost {times.gone_lost:.0%}; held for the next life {times.held_for_next_life:.0%}",
-                f"  clocks    apart by up to {times.skew_ms} ms, {times.drift_ppm} ppm",
+                f"  clocks    apart by up to {times.skew_ms} ms, {times.drift_ppm} ppm; turns of {times.turn_us} µs",
                 f"  faults    one every {self.fault_every_us / 1e6:.1f} s: {faults}",
                 f"            down {self.down_us / 1e6:.1f} s, cut {self.cut_us / 1e6:.1f} s, paused up to"
                 f" {self.pause_us / 1e6:.1f} s",
@@ -308,6 +309,7 @@ def _times(random: Random) -> Times:
         held_for_next_life=_maybe(random, 1.0),
         skew_ms=int(_maybe(random, 600_000)),
         drift_ppm=int(_maybe(random, 10_000)),
+        turn_us=int(_maybe(random, 5_000)),
     )
 
 

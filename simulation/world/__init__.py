@@ -290,12 +290,17 @@ class World:
             self.crash(host.name)
 
     def _end_turn_soon(self, host: Host, node: Node) -> None:
-        """As in a process, all inputs that already wait belong to this turn."""
-        if not host.backlog:
-            node.end_turn()
-        elif host.turn_of is not node:
+        """As in a process, a turn has the inputs that already wait, and those that arrive before it ends."""
+        if host.turn_of is node:
+            return
+        if host.turn_us:
+            host.turn_of = node
+            self.later(host, host.turn_us, lambda: self._end_turn(host, node))
+        elif host.backlog:
             host.turn_of = node
             host.backlog.append((host.life, lambda: self._end_turn(host, node)))
+        else:
+            node.end_turn()
 
     def _end_turn(self, host: Host, node: Node) -> None:
         def end() -> None:

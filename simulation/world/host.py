@@ -72,9 +72,10 @@ class Host:
         self.slowness = 1  # a factor for the duration of flushes and jobs
         self.cpu_us: Micros = 0  # the time that each input takes
         self.busy_until: Micros = 0
+        self.turn_us: Micros = 0  # inputs that arrive within this time after the first one belong to its turn
         # waiting inputs, each with the value of `life` that it belongs to
         self.backlog: deque[tuple[int, Callable[[], None]]] = deque()
-        self.turn_of: Node | None = None  # the node whose end of turn waits in the backlog
+        self.turn_of: Node | None = None  # the node whose end of turn is scheduled
         self.draining = False  # the next waiting input is already scheduled
 
     def ready_at(self, now: Micros) -> Micros:

@@ -8,7 +8,8 @@ from __future__ import annotations
 import pytest
 
 from barnabas.simulation.bug_table import BUGS, Bug
-from barnabas.simulation.bugs import hunt, rehearse, sweep
+from barnabas.simulation.bugs import HUNTING, SECONDS, hunt, injected, rehearse, sweep
+from barnabas.simulation.run import simulate
 from barnabas.simulation.scenarios import play
 
 DIRECTED = {bug.scenario: bug for bug in BUGS if bug.scenario is not None}
@@ -29,6 +30,16 @@ def test_a_bug_that_is_put_back_is_found_by_seeds() -> None:
     [bug] = [bug for bug in BUGS if bug.name == "ack-before-replication"]
     found = hunt(bug, seeds=3, first=3)
     assert found.found, f"{bug.name} went unnoticed in {found.runs} seeds"
+
+
+@pytest.mark.long
+def test_long_turns_and_restarts_without_writes_show_a_follower_that_is_stuck() -> None:
+    """About one seed in 30 finds the bug in this way."""
+    with injected("early-fetch-is-lost"):
+        reports = (simulate(seed, SECONDS, HUNTING) for seed in range(85, 185))
+        found = next(report for report in reports if "after a restart without writes" in "".join(report.violations))
+    assert found.swarm.times.turn_us > 0
+    assert simulate(found.seed, SECONDS, HUNTING).ok
 
 
 def test_a_seed_is_run_only_for_bugs_whose_code_it_reaches() -> None:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import pytest
+
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
 from barnabas.actors.messages import GiveProducerId, PeerGone, ProducerIdGiven, Reborn
@@ -32,6 +34,7 @@ class Job:
 class Echo(Actor):
     def __init__(self) -> None:
         self.heard: list[tuple[int, object]] = []  # time and message
+        self.turn_ends: list[int] = []  # the length of `heard` at the end of each turn
         self.ctx: Context | None = None
 
     def on_start(self, ctx: Context) -> None:
@@ -73,6 +76,9 @@ class Echo(Actor):
     def on_job(self, done: object, ctx: Context) -> None:
         self.heard.append((ctx.now, "job"))
 
+    def on_turn_end(self, ctx: Context) -> None:
+        self.turn_ends.append(len(self.heard))
+
 
 class Scene:
     """Hosts n1 to n3. `lives` has every echo actor that was ever started, by host."""
@@ -113,6 +119,17 @@ def test_a_request_arrives_and_its_answer_comes_back() -> None:
     scene.run(1)
     assert scene.heard("n2", GiveProducerId) == [GiveProducerId(100)]
     assert scene.heard("n1", ProducerIdGiven) == [ProducerIdGiven(100, ErrorCode.NONE)]
+
+
+@pytest.mark.parametrize(("turn_us", "ends"), [(0, [2, 3, 4]), (1_500, [3, 4])])
+def test_a_turn_takes_the_messages_that_arrive_before_its_end(turn_us, ends) -> None:
+    scene = Scene()
+    scene.world.hosts["n2"].turn_us = turn_us
+    for _ in range(3):
+        scene.tell("n1", 1)
+        scene.run(1)
+    scene.run(2)
+    assert sorted(set(scene.lives["n2"][0].turn_ends)) == [1, *ends]
 
 
 def test_nodes_share_no_memory() -> None:
