@@ -201,11 +201,12 @@ class FetchSessions:
                     part = read[asked] = self._answerer(*asked, ctx)
                 if partition in session.uncounted:
                     session.uncounted.remove(partition)
-                    part = _make_list_again(wanted, part)
+                    if part is None or (part.records is None and not _leaves_session(part)):
+                        part = FetchedPartition(partition, ErrorCode.UNKNOWN_LEADER_EPOCH, wanted.leader_epoch, -1, -1)
             session.ready.pop(partition, None)
             if part is None:
                 continue
-            wrong = part.error is not _NONE or part.diverging is not None
+            wrong = _leaves_session(part)
             if given and not wrong:
                 continue
             if part.records is None and not wrong and not anyway:
@@ -235,8 +236,5 @@ class FetchSessions:
         return True
 
 
-def _make_list_again(wanted: FetchPartition, part: FetchedPartition | None) -> FetchedPartition:
-    """Return this answer if the follower lists the partition again after it, and otherwise a refusal."""
-    if part is not None and (part.records is not None or part.error is not _NONE or part.diverging is not None):
-        return part
-    return FetchedPartition(wanted.partition, ErrorCode.UNKNOWN_LEADER_EPOCH, wanted.leader_epoch, -1, -1)
+def _leaves_session(part: FetchedPartition) -> bool:
+    return part.error is not _NONE or part.diverging is not None

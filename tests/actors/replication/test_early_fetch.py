@@ -2,9 +2,11 @@
 
 import pytest
 
-from barnabas.actors.messages import Fetch, Partition
+from barnabas.actors.kernel import Payload
+from barnabas.actors.messages import Fetch, Partition, Produce, ProduceBatch
 from barnabas.actors.metadata.records import PartitionChanged
-from support.script_world import TOPIC, ScriptWorld
+from barnabas.storage.records import Record, encode_batch
+from support.script_world import TOPIC, WALL_MS, ScriptWorld
 
 ORDERS = Partition(TOPIC, 0)
 
@@ -18,13 +20,20 @@ def run(world, ms):
             world.sync(name)
 
 
-@pytest.mark.parametrize("old_leader", [1, 2], ids=["it led an earlier epoch", "it did not lead"])
-def test_the_follower_joins_the_isr_without_a_write(old_leader):
+@pytest.mark.parametrize(
+    ("old_leader", "behind"),
+    [(1, False), (2, False), (1, True)],
+    ids=["it led an earlier epoch", "it did not lead", "it has a record for the follower"],
+)
+def test_the_follower_joins_the_isr_without_a_write(old_leader, behind):
     world = ScriptWorld(2)
     for name in world.machines:
         world.start(name)
     world.create([1, 2], [1, 2], old_leader, 1, {"min.insync.replicas": "1"})
     run(world, 50)
+    if behind:  # the record reaches the follower too late, in the old epoch
+        data = encode_batch([Record(None, b"new", (), WALL_MS)])
+        world.ask("b1", Produce(1, 1, 30_000, [ProduceBatch(ORDERS, -1, Payload(data))]))
     world.controller.decide(PartitionChanged(ORDERS, 1, 1, 1, [1], []))
     world.metadata("b2")
     [early] = [letter for letter in world.queue if letter.target == "b1" and isinstance(letter.envelope.body, Fetch)]
@@ -34,3 +43,4 @@ def test_the_follower_joins_the_isr_without_a_write(old_leader):
     world.metadata("b1")
     run(world, 100)
     assert world.controller.image.partitions[ORDERS].isr == (1, 2)
+    assert world.machines["b2"].broker.replicas[ORDERS].log.end == int(behind)
