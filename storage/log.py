@@ -284,7 +284,7 @@ class Log:
         data = bytearray(batch) if isinstance(batch, bytes) else batch
         patch(data, chain.end, epoch)
         header = parse_header(data)
-        assert 12 + header.length == len(data), f"a batch of {header.size} bytes expected, {len(data)} bytes found"
+        assert header.size == len(data), f"a batch of {header.size} bytes expected, {len(data)} bytes found"
         assert len(data) <= chain.settings.max_batch_bytes, f"a batch of {header.size} bytes was let in"
         if epoch != chain.epochs.latest:
             self.assign_epoch(epoch)
@@ -322,8 +322,6 @@ class Log:
         appended = self._write(data, headers, headers[-1].max_timestamp)
         if len(data) > FOLLOWER_CACHE_BYTES:
             chain.tail.clear()
-        elif len(headers) == 1:
-            chain.tail.add(appended.base_offset, appended.last_offset, bytes(data))
         else:
             content, position = bytes(data), 0
             for header in headers:

@@ -181,7 +181,7 @@ def check_incoming(buf: Buffer, max_bytes: int = MAX_BATCH) -> BatchHeader:
         )
     if len(buf) > max_bytes:
         raise InvalidBatch("too_large", f"a batch of {len(buf)} bytes is larger than {max_bytes} (max.message.bytes)")
-    if 12 + header.length != len(buf):
+    if header.size != len(buf):
         raise InvalidBatch("bad_length", f"the batch says it has {header.size} bytes, found {len(buf)}")
     if header.count < 1 or header.count != header.last_offset_delta + 1:
         raise InvalidBatch("bad_count", f"{header.count} records do not fill {header.last_offset_delta + 1} offsets")
