@@ -56,6 +56,9 @@ PIECE_BYTES = 256 << 10
 SMALL_BYTES = 16 << 10
 """It is cheaper to read so few bytes at once than to look up their position and read them later."""
 
+DELAYED_READ_BYTES = 1 << 20
+"""The most bytes that a delayed `ConsumePartly` reads at once, because one commit may complete many such reads."""
+
 MAX_WAIT_MS = 30_000  # a delayed read of a client that has vanished is forgotten after this time
 MAX_PARKED = 10_000
 """How many reads may be delayed at one broker. Further ones are answered at once."""
@@ -87,6 +90,8 @@ class Reads:
     def consume(self, sender: Address, request: Consume, ctx: Context) -> None:
         """Answer a read at once, or delay it."""
         if not self._answer(sender, request, ctx, anyway=len(self._delayed) >= MAX_PARKED or request.max_wait_ms <= 0):
+            if isinstance(request, ConsumePartly) and request.read_bytes > DELAYED_READ_BYTES:
+                request = msgspec.structs.replace(request, read_bytes=DELAYED_READ_BYTES)
             self._number += 1
             wait = min(request.max_wait_ms, MAX_WAIT_MS)
             self._delayed[self._number] = _DelayedRead(sender, request, Millis(ctx.now + wait))

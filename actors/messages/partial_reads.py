@@ -13,7 +13,7 @@ class ConsumePartly(Consume, frozen=True):
     """The same as `Consume`, but only about `read_bytes` of each partition are read at once. The sender reads the
     others later, piece by piece.
 
-    All partitions together have at most a quarter more than `read_bytes` in memory.
+    All partitions together have at most a quarter more than `read_bytes` in memory. A delayed read may get less.
     """
 
     read_bytes: int = 0

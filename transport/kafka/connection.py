@@ -299,8 +299,7 @@ class Connection(asyncio.BufferedProtocol):
             self._leaving.append(memoryview(parts[0] if len(parts) == 1 else b"".join(parts)))
 
     def _push(self) -> None:
-        """Give the transport as many bytes as it can send, piece by piece, because it copies the bytes that it cannot
-        send at once.
+        """Give the transport the next parts until its buffer is full. Records in the log are read piece by piece.
 
         After TURN_BYTES this stops and continues in a later callback. Otherwise a client that reads fast would block
         the whole node.
@@ -317,10 +316,7 @@ class Connection(asyncio.BufferedProtocol):
             if isinstance(part, StoredRecords):
                 self._read_on(part)
                 continue
-            if len(part) <= WRITE_AHEAD:
-                leaving.popleft()
-            else:
-                leaving[0], part = part[WRITE_AHEAD:], part[:WRITE_AHEAD]
+            leaving.popleft()
             left -= len(part)
             self.transport.write(part)
         if leaving or self._full:

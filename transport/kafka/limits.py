@@ -82,13 +82,20 @@ STEP = MIB
 
 WRITE_AHEAD = 256 << 10
 """Above this number of unsent bytes, the next request of a connection waits until the client has read. This is also the
-size of the pieces that are read from the log and given to the transport.
+size of the pieces that are read from the log.
 """
 
 READ_AT_ONCE = MIB
-"""The number of bytes of one partition that are read into memory before a response begins. The others are read from the
-log while the response is sent.
+"""The number of bytes of records that are read into memory before a response begins. The others are read from the log
+while the response is sent.
 """
+
+AMPLE = 4 * MIB
+"""Replaces `READ_AT_ONCE` while few clients are slow: while their responses take less than `AMPLE_SHARE` of
+`queued_max_response_bytes`. Reading in pieces costs more processor time.
+"""
+
+AMPLE_SHARE = 1 / 16
 
 TURN_BYTES = 2 * MIB
 """The number of bytes that one connection may send before other connections get their turn. This takes less than a

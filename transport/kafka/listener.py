@@ -42,7 +42,7 @@ from .apis.versions import unsupported_version
 from .codec import UnknownApi, read_header, read_request
 from .connection import Connection
 from .failed_brokers import FailedBrokers
-from .limits import READ_AT_ONCE, SCRATCH, SILENT_S, SPARING, WRITE_AHEAD, Limits, ListenerCounters
+from .limits import AMPLE, AMPLE_SHARE, READ_AT_ONCE, SCRATCH, SILENT_S, SPARING, WRITE_AHEAD, Limits, ListenerCounters
 from .metadata_view import MetadataView
 from .omitted_partitions import OmittedPartitions
 from .refusal_log import RefusalLog
@@ -343,7 +343,10 @@ class KafkaListener:
     @property
     def read_at_once(self) -> int:
         """The number of bytes of records to read before a response begins."""
-        return SPARING if self.owed > self.limits.queued_max_response_bytes else READ_AT_ONCE
+        most = self.limits.queued_max_response_bytes
+        if self.owed > most:
+            return SPARING
+        return AMPLE if self.owed < AMPLE_SHARE * most else READ_AT_ONCE
 
     @property
     def piece(self) -> int:

@@ -186,6 +186,18 @@ def test_all_partitions_together_have_no_more_in_memory_than_may_be_read() -> No
     assert found == [(12, 20), "read", (1, 20), "read", (0, 1)]
 
 
+def test_a_delayed_read_takes_less_memory_than_one_that_is_answered_at_once() -> None:
+    bench, many = Bench(), 4 << 20
+    asked = ConsumePartly(1, 500, 2_000_000, many, [ConsumePartition(P0, 0, 0, many)], many)
+    bench.reads.consume(ASKER, asked, bench.ctx)
+    for _ in range(3):
+        bench.commit("x" * 900_000)
+    stored = bench.answer().stored
+    assert stored.in_memory <= 1 << 20 < 2_700_000 < len(stored)
+    bench.reads.consume(ASKER, asked, bench.ctx)
+    assert len(bench.answer().records) == len(stored)
+
+
 def test_records_that_could_not_be_read_are_looked_at_again() -> None:
     bench = Bench("abc")
     size = len(batch("a"))

@@ -74,6 +74,16 @@ def test_an_answer_that_is_not_read_costs_a_piece_of_memory(loop: str) -> None:
         assert place.serves()
 
 
+def test_more_is_read_at_once_while_few_clients_are_slow(loop: str) -> None:
+    with opened(StandIn(record_bytes=3 * ANSWER)) as place:
+        assert place.listener.read_at_once == 4 * MIB
+        with slow(place.listener.address) as client:
+            client.tell(fetch_request())
+            assert soon(lambda: place.listener.owed > 16 * MIB)
+            assert place.listener.read_at_once == MIB
+        assert soon(lambda: place.listener.read_at_once == 4 * MIB)
+
+
 def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: str) -> None:
     log = filled_log(4 * ANSWER)
     whole = bytes(log.read(0, 1 << 30, limit=log.end))
