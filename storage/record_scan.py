@@ -21,10 +21,22 @@ _MISSES = 3  # after so many runs shorter than `_LONG_RUN`, the loop checks the 
 _REMEMBERED = 64  # the most layouts to remember, and the most fixed bytes of each
 _DELTAS = ((0, 64), (64, 8192), (8192, 16384))  # offset deltas of one, two and three bytes, as far as runs are tried
 _NOT_NEGATIVE = (bytes(range(0, 128, 2)), bytes(range(128, 256, 2)))  # first bytes of a varint: its last, or not
+_NONE = 1  # the length -1 as a varint
 
-# The value of the first byte of a length: -1 stands for None. Longer varints and invalid lengths are left to `_length`.
-_OTHER = -2
-_SHORT = [-1 if byte == 1 else _OTHER if byte & 129 else byte >> 1 for byte in range(256)]
+
+def _sizes_after(first: int) -> tuple[int, ...]:
+    if first & 1:
+        return _UNUSUAL
+    if first < 128:
+        return (1 + first // 2,) * 256
+    return (0, *range(2 + first // 2, 2 + 8192, 64), *_UNUSUAL[128:])
+
+
+# The size of a field with its length, by its first two bytes. 0 if the length is negative, has more than two bytes, or
+# has more than it needs. A lookup is faster than arithmetic.
+_UNUSUAL = (0,) * 256
+_SIZES = [_sizes_after(first) for first in range(256)]
+_SHORT_SIZES = [sizes[0] for sizes in _SIZES]  # by the first byte alone, for fields that may end the batch
 
 
 class Scan(msgspec.Struct, frozen=True, gc=False):
@@ -75,47 +87,42 @@ def scan_records(body: bytes, count: int) -> Scan:
 
 def _walk(body: bytes, at: int, numbers: range, stamps: set[int]) -> tuple[int, bool]:
     """Check records one by one, and add the extremes of their timestamps to `stamps`. Return the position after them,
-    and whether one has no key. Short varints are decoded inline, because a call costs as much as a whole field.
+    and whether one has no key. A usual record needs no call, because a call costs as much as two fields.
     """
-    short, keyless = _SHORT, False
+    sizes, keyless = _SIZES, False
     earliest, latest, seen = 1 << 70, -1 << 70, -1
     for number in numbers:
-        if (length := short[body[at]]) >= 0:
-            at += 1
-        elif (low := body[at]) & 129 == 128 and (high := body[at + 1]) < 128:
-            length, at = (low >> 1) + (high << 6) - 64, at + 2
+        if size := sizes[first := body[at]][body[at + 1]]:
+            end = at + size
+            at += 3 if first > 127 else 2  # the length and one unused byte
         else:
             length, at = _length(body, at)
-        end = at + length
-        if (low := body[at + 1]) == seen:  # the timestamp, after one unused byte
-            at += 2
+            end, at = at + length, at + 1
+        if body[at] == seen:  # the timestamp
+            at += 1
         else:
-            seen = low if low < 128 else -1
-            stamp, at = long_varint(body, at + 1)
+            seen = body[at] if body[at] < 128 else -1
+            stamp, at = long_varint(body, at)
             if not earliest <= stamp <= latest:
                 earliest, latest = min(earliest, stamp), max(latest, stamp)
-        if (low := body[at]) > 127 and (high := body[at + 1]) < 128 and low + (high << 7) - 128 == number + number:
-            at += 2
-        elif short[low] == number:
-            at += 1
+        width = 2 if number > 63 else 1
+        if sizes[body[at]][body[at + 1]] == number + width:  # the offset delta is encoded like a length
+            at += width
         else:
             delta, at = long_varint(body, at)
             if delta != number:
                 raise InvalidBatch("malformed", f"record {number} of the batch has the offset delta {delta}")
-        if (length := short[body[at]]) >= 0:  # the key
-            at += length + 1
-        elif length == -1:
+        if (first := body[at]) == _NONE:  # the key
             keyless, at = True, at + 1
+        elif size := sizes[first][body[at + 1]]:
+            at += size
         else:
             length, at = _length(body, at)
             keyless, at = keyless or length < 0, at + max(0, length)
-        if (length := short[low := body[at]]) >= 0:  # the value
-            at += length + 1
-        elif low & 129 == 128 and (high := body[at + 1]) < 128:
-            at += (low >> 1) + (high << 6) - 62
+        if size := sizes[body[at]][body[at + 1]]:  # the value
+            at += size
         else:
-            length, at = _length(body, at)
-            at += max(0, length)
+            at += 1 if body[at] == _NONE else _field_size(body, at)
         at = _after_headers(body, at) if body[at] else at + 1
         if at != end:
             raise InvalidBatch("malformed", f"record {number} of the batch ends {at - end} bytes off its length")
@@ -130,15 +137,19 @@ def _length(body: bytes, at: int, least: int = -1) -> tuple[int, int]:
     return length, at
 
 
+def _field_size(body: bytes, at: int, least: int = -1) -> int:
+    length, after = _length(body, at, least)
+    return after - at + max(0, length)
+
+
 def _after_headers(body: bytes, at: int) -> int:
-    count = _SHORT[body[at]]
+    sizes = _SHORT_SIZES
+    count = sizes[body[at]] - 1
     count, at = (count, at + 1) if count >= 0 else _length(body, at, 0)
-    for field in range(2 * count):
-        if (length := _SHORT[body[at]]) >= 0:
-            at += length + 1
-        else:
-            length, at = _length(body, at, -(field & 1))  # a value may be None, a name may not
-            at += max(0, length)
+    while count:
+        at += sizes[body[at]] or _field_size(body, at, 0)  # the name cannot be None
+        at += sizes[body[at]] or _field_size(body, at)
+        count -= 1
     return at
 
 

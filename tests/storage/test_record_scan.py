@@ -16,6 +16,7 @@ from barnabas.storage.records import (
     encode_batch,
     parse_header,
     rebuild,
+    varint,
 )
 
 
@@ -69,3 +70,28 @@ def test_records_with_equal_lengths_are_not_walked(
     walked.clear()
     assert scan_records(data[HEADER_SIZE:], count) == Scan(0, (count - 1) // 1000, False)
     assert len(walked) == one_by_one - 3, "the three layouts are remembered"
+
+
+def record_bytes(delta: bytes, key: bytes = b"\1", value: bytes = b"\0") -> bytes:
+    """Return a record without headers. The key and the value include their lengths."""
+    content = b"\0\0" + delta + key + value + b"\0"
+    return varint(len(content)) + content
+
+
+def test_every_length_of_up_to_three_bytes_is_skipped_exactly() -> None:
+    for length in range(8_200):
+        field = varint(length) + bytes(length)
+        assert scan_records(record_bytes(b"\0", field, field), 1) == Scan(0, 0, False)
+
+
+def test_a_varint_may_have_more_bytes_than_it_needs() -> None:
+    assert scan_records(record_bytes(b"\x80\0", key=b"\x81\0", value=b"\x82\0v"), 1) == Scan(0, 0, True)
+
+
+@pytest.mark.parametrize("number", [0, 1, 63, 64, 65, 8_191, 8_192])
+def test_a_neighbouring_offset_delta_is_refused_where_its_width_changes(number: int) -> None:
+    before = b"".join(record_bytes(varint(n), value=varint(n % 7) + bytes(n % 7)) for n in range(number))
+    assert scan_records(before + record_bytes(varint(number)), number + 1).keyless
+    for delta in (number - 2, number - 1, number + 1, number + 2):
+        with pytest.raises(InvalidBatch, match=f"record {number} of the batch has the offset delta {delta}"):
+            scan_records(before + record_bytes(varint(delta)), number + 1)
