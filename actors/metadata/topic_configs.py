@@ -259,7 +259,7 @@ class TopicConfigs:
 
     @property
     def record_rules(self) -> RecordRules:
-        """What the leader checks and sets in each new batch."""
+        """The rules by which the leader checks and changes each new batch."""
         after, largest = (
             int(self.get(name)) if self._is_set(name) else None
             for name in ("message.timestamp.after.max.ms", "max.decompressed.message.bytes")

@@ -1,4 +1,4 @@
-"""What Kafka clients see of topic configs, of refused records, and of topics that are deleted and created again."""
+"""Kafka clients get the right answers about topic configs, refused records, and topics that are created again."""
 
 from __future__ import annotations
 
