@@ -9,6 +9,10 @@ The cleaner compacts the log only up to the smallest of these offsets: the high 
 durable part, the start of the active segment, and the start of the first segment with a record younger than
 `min.compaction.lag.ms`. So compaction never touches records that a truncation or a crash may remove.
 
+Only a replica in the ISR is compacted. After a start, its high watermark comes from a checkpoint. A disk that ignores
+flushes may keep this checkpoint and lose an earlier truncation. Records that were never committed would then replace
+committed values. A broker leaves the ISR when it starts, and joins again only with a log that matches its leader's.
+
 Background jobs do the work in slices (`storage/log_compaction`). While the broker serves clients, the cleaner pauses
 after each slice, three times as long as the slice took. So it uses at most a quarter of a thread, and less on a busy
 machine, where slices take longer. If no client request has arrived since the previous slice, the cleaner continues
@@ -220,7 +224,8 @@ class Cleaner:
         segment, start a new segment.
         """
         partition, log, image = replica.partition, replica.log, self._metadata.image
-        if replica.damaged or not log.segments or log.swapping or partition.topic not in image.topics:
+        state = image.partitions.get(partition)
+        if replica.damaged or not log.segments or log.swapping or state is None or self._me not in state.isr:
             return None
         if self._resting.get(partition, Millis(0)) > ctx.now:
             return None

@@ -2,7 +2,8 @@
 
 P1       Two batches with the same offset and leader epoch are equal.
 P2       If two logs have the same batch, all batches before it are equal too.
-P3       All replicas have the same records below their high watermarks.
+P3       All replicas have the same records below their high watermarks. A replica that starts with a damaged disk and
+         outside the ISR is compared only when its high watermark rises: the disk may have lost a truncation.
 P9       The log start offset is at most the high watermark, and the high watermark is at most the end of the log.
 P10      A leader's high watermark never decreases within its epoch.
 P12      The high watermark that a replica has after a restart is not above the real one.
@@ -212,9 +213,16 @@ class ReplicaLogsChecker(Checker):
                 self.violated("P10", f"{what} from {copy.hw} to {replica.hw}")
         copy.moved = (copy.hw, replica.hw)
         copy.leading, copy.leader_epoch, copy.hw = leading, replica.leader_epoch, replica.hw
-        if copy.moved[1] > copy.moved[0] or copy.fresh:
+        if (copy.moved[1] > copy.moved[0] or copy.fresh) and not self._excused(host, copy):
             whole = leading is not None and not (copy.fresh and host.name in self.oracle.lossy)
             self._committed(copy, history, changed.gone if whole else ())
+
+    def _excused(self, host: Host, copy: ReplicaLog) -> bool:
+        """Return whether this log was just read from a damaged disk, by a broker outside the ISR."""
+        state = self.metadata.partitions.get(copy.partition)
+        if not copy.fresh or host.name not in self.oracle.lossy or copy.leading is not None or state is None:
+            return False
+        return all(self.metadata.brokers[number].endpoint != host.name for number in state.isr)
 
     def _read_back(self, copy: ReplicaLog, replica: ReplicaView, leading: LeadingView | None, history: History) -> int:
         """P12: Return the high watermark with which a replica started, and check that it is not above the real one.

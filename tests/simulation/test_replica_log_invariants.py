@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.actors.messages import Partition
 from barnabas.actors.quorum.raft import Raft
@@ -103,6 +105,24 @@ def test_a_half_truncated_log_is_no_violation_once_its_broker_knows_of_the_damag
     replica.damaged = "expected a batch"
     stage.copies.handled(stage.world, host)
     assert stage.copy(host.name).blind
+
+
+@pytest.mark.parametrize(("lossy", "in_isr"), [(True, False), (True, True), (False, False)])
+def test_other_committed_records_are_excused_only_on_a_damaged_disk_outside_the_isr(lossy, in_isr) -> None:
+    stage = ScenarioStage()
+    stage.open()
+    stage.wait(1)
+    host = stage.world.hosts[stage.others(stage.leader)[0]]
+    if lossy:
+        stage.oracle.lossy.add(host.name)
+    if not in_isr:
+        partitions = stage.metadata.partitions
+        partitions[stage.partition] = replace(partitions[stage.partition], isr=(int(stage.leader[1:]),))
+    history = stage.copies.history(stage.partition)
+    history.ends = dict.fromkeys(history.ends, 5)
+    stage.copy(host.name).log = None  # as after a start
+    with nullcontext() if lossy and not in_isr else pytest.raises(Violation, match="P3"):
+        stage.copies.handled(stage.world, host)
 
 
 def test_a_log_is_comparable_again_when_its_unreadable_part_has_been_deleted() -> None:

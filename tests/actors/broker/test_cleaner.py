@@ -23,7 +23,9 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import PartitionCreated, TopicCreated
 from barnabas.actors.metadata.topic_configs import validate
 from barnabas.actors.replication.replica import Replica
-from barnabas.storage.checkpoint import CLEANED, read_offsets
+from barnabas.simulation.swarm import Shape
+from barnabas.simulation.world import Perfect
+from barnabas.storage.checkpoint import CLEANED, HIGH_WATERMARKS, read_offsets, write_offsets
 from barnabas.storage.log import Log
 from barnabas.storage.memory_disk import MemoryDisk
 from barnabas.storage.records import Record, decode_batch, encode_batch, iter_headers
@@ -47,8 +49,8 @@ COMPACT = {
 class Compacting(WorldCluster):
     """A cluster with a compacted topic. `written` has all acknowledged records in order."""
 
-    def __init__(self, seed: int = 1, **configs: str) -> None:
-        super().__init__(seed)
+    def __init__(self, seed: int = 1, shape: Shape | None = None, **configs: str) -> None:
+        super().__init__(seed, shape=shape)
         self.configs = {**COMPACT, **{name.replace("_", "."): value for name, value in configs.items()}}
         self.written: list[Record] = []
 
@@ -192,7 +194,7 @@ def test_a_follower_that_is_up_and_slow_holds_tombstones_back() -> None:
     slow = cluster.followers()[0]
     link = (cluster.leader(), slow)
     network = cluster.world.network
-    cluster.world.network = Deaf(network, link)  # it gets no answers, but the controllers get its messages
+    cluster.world.network = Deaf(link)  # it gets no answers, but the controllers get its messages
     cluster.put(("gone", None))
     for _ in range(8):
         cluster.fill(40)
@@ -207,20 +209,38 @@ def test_a_follower_that_is_up_and_slow_holds_tombstones_back() -> None:
     assert not [event for event in cluster.events if isinstance(event, LogBegunAnew)]
 
 
-class Deaf:
-    """A network that drops replies from one node to another."""
+def test_a_wrong_high_watermark_on_disk_costs_no_committed_value() -> None:
+    """A disk that ignores flushes may lose a truncation, but keep a later checkpoint. Seed 333 found this."""
+    cluster = Compacting(shape=Shape(combined=False)).begin()
+    cluster.put(("kept", "committed"))
+    old = cluster.leader()
+    log = cluster.replica(old).log
+    for _ in range(3):  # no follower gets these records
+        batch = encode_batch([Record(b"kept", bytes(900), (), WALL_MS)])
+        log.append(bytearray(batch), log.epochs.latest, WALL_MS)
+    cluster.world.crash(old)
+    cluster.fill(20)
+    write_offsets(cluster.disk(old), HIGH_WATERMARKS, {("orders", 0): len(cluster.written)})
+    network = cluster.world.network
+    cluster.world.network = Deaf((cluster.leader(), old), most=0)
+    cluster.world.start(old)
+    cluster.run(5_000)
+    assert cluster.replica(old).hw == 4
+    cluster.world.network = network
+    cluster.until(cluster.whole, 30_000)
+    cluster.fill(100)
+    cluster.until(lambda: cluster.compacted(old), 20_000)
+    assert picture(cluster.has(old)) == picture(cluster.written)
 
-    def __init__(self, network: object, link: tuple[str, str]) -> None:
-        self._network, self._link = network, link
+
+class Deaf(Perfect):
+    """A network that drops the messages from one node to another that have more than `most` bytes."""
+
+    def __init__(self, link: tuple[str, str], most: int = 130) -> None:
+        self._link, self._most = link, most
 
     def delays(self, source: str, target: str, size: int, now: int) -> tuple[int, ...]:
-        return () if (source, target) == self._link and size > 130 else (100,)
-
-    def broadcast_delays(self, source: str, target: str, size: int, now: int) -> tuple[int, ...]:
-        return (100,)
-
-    def in_order(self, source: str, target: str) -> bool:
-        return True
+        return () if (source, target) == self._link and size > self._most else (100,)
 
 
 def test_young_records_are_left_alone() -> None:
