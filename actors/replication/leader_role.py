@@ -41,6 +41,7 @@ class FollowerProgress(msgspec.Struct):
     # before its flush is done, so under steady writes its durable end may never reach `last_end`.
     goal_end: int = -1
     goal_at: Millis = Millis(0)
+    unchecked: int = -1  # it had records below this offset that the leader had deleted, and so could not compare
 
 
 class Divergence(msgspec.Struct, frozen=True):
@@ -95,6 +96,8 @@ class LeaderRole:
                 self.suspects.add(replica)
             progress = self.followers[replica] = FollowerProgress(broker_epoch=broker_epoch, caught_up_at=Millis(0))
             new = True
+        if 0 <= wanted.log_start < end == self.log.chain.start:
+            progress.unchecked = end
         durable = min(wanted.durable, end)
         moved = (end != progress.end if lazy else durable != progress.durable) or wanted.log_start != progress.start
         progress.end, progress.durable, progress.start = end, durable, wanted.log_start

@@ -15,6 +15,8 @@ The rules for a leader are:
   when it has not been caught up for the replica lag time. A follower that would have to leave again at once does not
   join. This matters when too few replicas are in sync: the high watermark then does not move, so a follower that has
   failed may have reached it as well.
+- A follower whose log ends at the leader's log start may have records that were never committed: the leader has nothing
+  to compare them with. It joins only when it has deleted them durably.
 - There is one proposal at a time, as a compare-and-set on the partition epoch. Committed metadata with a higher
   partition epoch replaces it (KAFKA-12686).
 """
@@ -101,6 +103,8 @@ class PartitionLeaderRole(LeaderRole):
             return None
         position = self.counted(replica)
         if position < hw or position < self.start:
+            return None
+        if progress.start < progress.unchecked:
             return None
         if self._behind_ms(replica, now) > lag_ms:
             return None
