@@ -1,7 +1,6 @@
-"""Makes `ConfigEntry` and `Reassignment` available under their module path of release 0.1.0. New code imports them from
-`barnabas.client`.
-"""
+"""Keeps names of release 0.1.0 at this path. New code imports them from where they are defined."""
 
-from .messages.admin import ConfigEntry, Reassignment
+from .messages.admin import ConfigEntry, ConfigSource, ConfigSynonym, PartitionOutcome, Reassignment
+from .messages.admin import LogDescription as LogPicture
 
-__all__ = ["ConfigEntry", "Reassignment"]
+__all__ = ["ConfigEntry", "ConfigSource", "ConfigSynonym", "LogPicture", "PartitionOutcome", "Reassignment"]

@@ -22,8 +22,8 @@ from typing import ClassVar, NewType, Protocol
 
 import msgspec
 
-from ..storage.disk import Disk, Generation, JobId
-from ..storage.jobs import Job
+from ..storage.disk.interface import Disk, Generation, JobId
+from ..storage.disk.jobs import Job
 from .controlled_time import ControlledTime
 from .lateness import Lateness
 

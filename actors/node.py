@@ -22,9 +22,9 @@ from typing import Any
 
 import msgspec
 
-from ..storage.disk import Disk, Generation, JobId
+from ..storage.disk.interface import Disk, Generation, JobId
+from ..storage.disk.jobs import Job
 from ..storage.forwarding import forwarded
-from ..storage.jobs import Job
 from .controlled_time import ControlledTime
 from .kernel import (
     IDLE_TICK_MS,

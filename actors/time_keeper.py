@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Literal, Protocol
 
+from .events.node import TimeAdvanced, TimeoutsFrozen
 from .kernel import Actor, Context, Message, Millis, Timer, address, node_of
-from .node_events import TimeAdvanced, TimeoutsFrozen
 
 LOOK_MS = 25
 SETTLE_MS = 2_000

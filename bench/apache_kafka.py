@@ -18,7 +18,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Self
 
-from ..cluster.addresses import Endpoint, free_ports
+from ..cluster.config.addresses import Endpoint, free_ports
 from ..transport.kafka.messages.metadata import MetadataRequest
 from .kafka_connection import Closed, KafkaConnection
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ..client.errors import BarnabasError
 from ..cluster import Cluster
-from ..cluster.process_registry import living
+from ..cluster.directory.process_registry import living
 from .machine import cpu_seconds, processes
 
 PER_TOPIC = 1_000  # partitions

@@ -28,7 +28,7 @@ from confluent_kafka.cimpl import NewTopic  # the type stubs of the admin module
 
 from ..client.errors import BarnabasError
 from ..cluster import Cluster
-from ..cluster.process_registry import living
+from ..cluster.directory.process_registry import living
 from .machine import Machine, Meter, Moved, machine, print_json
 
 TOPIC = "bench-kafka"

@@ -6,7 +6,7 @@ import socket
 from types import TracebackType
 from typing import Any, Self
 
-from ..storage.disk import Buffer
+from ..storage.disk.interface import Buffer
 from ..transport.kafka.api_keys import APIS, Api
 from ..transport.kafka.codec import Header, read_response, write_request
 from ..transport.kafka.wire import Schema

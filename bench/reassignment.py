@@ -21,8 +21,8 @@ import msgspec
 
 from ..client import Admin, Consumer, Producer
 from ..client.errors import BarnabasError
-from ..cluster.discovery import find
-from ..cluster.supervisor import stop
+from ..cluster.directory.discovery import find
+from ..cluster.launch.supervisor import stop
 from .delivery_audit import AuditedFlow, DeliveryVerdict
 from .machine import Machine, machine, print_json
 from .start import barnabas

@@ -20,7 +20,7 @@ from ..actors.messages import PartitionDescription
 from ..client import Admin
 from ..client.errors import BarnabasError
 from ..cluster import Cluster
-from ..cluster.process_registry import living
+from ..cluster.directory.process_registry import living
 from .machine import Machine, cpu_seconds, machine, print_json, processes
 
 PER_TOPIC = 1_000

@@ -9,7 +9,7 @@ import time
 
 from ..client.errors import BarnabasError
 from ..cluster import Cluster
-from ..storage.records import Record, encode_batch
+from ..storage.records.batch import Record, encode_batch
 from ..transport.kafka.api_keys import APIS
 from ..transport.kafka.codec import Header, read_response, write_request
 from ..transport.kafka.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData

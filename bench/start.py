@@ -21,8 +21,8 @@ import psutil  # type: ignore[import-untyped]
 
 from ..client.errors import BarnabasError
 from ..cluster import Cluster
-from ..cluster.process_registry import living
-from ..cluster.supervisor import stop
+from ..cluster.directory.process_registry import living
+from ..cluster.launch.supervisor import stop
 from .machine import cpu_seconds, print_json
 from .single_request import single_requests
 

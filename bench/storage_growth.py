@@ -6,11 +6,11 @@ import tempfile
 import time
 from pathlib import Path
 
-from ..storage.log import Log
-from ..storage.log_compaction import CompactionPlan, CompactionStage, LogCompaction
-from ..storage.real_disk import RealDisk
-from ..storage.records import Record, encode_batch
-from ..storage.settings import LogSettings
+from ..storage.compaction.compaction import CompactionPlan, CompactionStage, LogCompaction
+from ..storage.disk.real import RealDisk
+from ..storage.log.log import Log
+from ..storage.log.settings import LogSettings
+from ..storage.records.batch import Record, encode_batch
 
 PER_BATCH = 1_000  # records
 PER_LOOK = 100  # new producers between two checks for expired ones

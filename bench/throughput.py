@@ -18,7 +18,7 @@ import msgspec
 from ..client import Producer, SendFuture
 from ..client.errors import BarnabasError
 from ..cluster import Cluster
-from ..cluster.process_registry import living
+from ..cluster.directory.process_registry import living
 from .machine import Machine, Meter, Moved, machine, print_json, processes
 
 TOPIC = "bench"

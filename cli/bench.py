@@ -5,7 +5,7 @@ Each benchmark stops its processes and deletes its data.
 
 import argparse
 
-from .arguments import Commands, add_json, positive, seconds, whole
+from .common.arguments import Commands, add_json, positive, seconds, whole
 
 WRITERS = ("barnabas", "confluent-kafka", "kafka-python", "aiokafka")
 """The same names as in `bench.failover`. Importing that module only for the help would make every command slower."""
@@ -247,7 +247,7 @@ def run_kafka(arguments: argparse.Namespace) -> int:
 def run_versus(arguments: argparse.Namespace) -> int:
     _need_confluent_kafka()
     from ..bench.versus import run
-    from .ending_signals import interrupt_on_ending_signals
+    from .common.ending_signals import interrupt_on_ending_signals
 
     interrupt_on_ending_signals()  # otherwise Kafka's nodes would outlive this process
     return run(arguments)

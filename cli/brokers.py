@@ -4,9 +4,19 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, WrongUsage, add_cluster, add_data, add_json, admin_of, data_of, positive, seconds
-from .configs import add_all, add_changes, given, show
-from .reassignment_progress import await_moves
+from .common.arguments import (
+    Commands,
+    WrongUsage,
+    add_cluster,
+    add_data,
+    add_json,
+    admin_of,
+    data_of,
+    positive,
+    seconds,
+)
+from .common.configs import add_all, add_changes, given, show
+from .common.reassignment_progress import await_moves
 
 if TYPE_CHECKING:
     from ..actors.messages import BrokerDescription, Described
@@ -111,7 +121,7 @@ def register(commands: Commands) -> None:
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from .output import as_json, table
+    from .common.output import as_json, table
 
     with admin_of(arguments) as admin:
         picture = admin.describe_cluster(timeout=arguments.timeout)
@@ -154,12 +164,12 @@ def _kept(picture: "Described", broker: int) -> list[tuple[str, int]]:
 
 def run_add(arguments: argparse.Namespace) -> int:
     from ..client import Admin
-    from ..cluster.config import load
-    from ..cluster.discovery import find
-    from ..cluster.fork_server import ForkServer
-    from ..cluster.node_process import run_forked
-    from ..cluster.scaling import added, another, newcomers
-    from ..cluster.startup import await_process
+    from ..cluster.config.loading import load
+    from ..cluster.directory.discovery import find
+    from ..cluster.launch.fork_server import ForkServer
+    from ..cluster.launch.scaling import added, another, newcomers
+    from ..cluster.launch.startup import await_process
+    from ..cluster.node.process import run_forked
 
     before = find(data_of(arguments))
     if arguments.config is not None:
@@ -197,7 +207,7 @@ def run_decommission(arguments: argparse.Namespace) -> int:
 
 
 def run_remove(arguments: argparse.Namespace) -> int:
-    from ..cluster.scaling import removed, stopped
+    from ..cluster.launch.scaling import removed, stopped
 
     broker: int = arguments.broker
     with admin_of(arguments) as admin:

@@ -8,18 +8,18 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ..cluster.shipped_configs import CONFIGS
-from .arguments import DATA, Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, running
-from .cluster_options import add_cluster_options, named_config, with_options
-from .ending_signals import interrupt_on_ending_signals
+from ..cluster.config.shipped import CONFIGS
+from .common.arguments import DATA, Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, running
+from .common.cluster_options import add_cluster_options, named_config, with_options
+from .common.ending_signals import interrupt_on_ending_signals
 
 if TYPE_CHECKING:
     from ..actors.messages import BrokerDescription
     from ..client import Admin
-    from ..cluster.data_directories import FormattedCluster
-    from ..cluster.fork_server import ForkServer
-    from ..cluster.settings import ClusterConfig
-    from ..cluster.startup import Started
+    from ..cluster.config.settings import ClusterConfig
+    from ..cluster.directory.layout import FormattedCluster
+    from ..cluster.launch.fork_server import ForkServer
+    from ..cluster.launch.startup import Started
 
 SELDOM = 5.0  # seconds between two lines about a start that takes long
 
@@ -87,8 +87,8 @@ def register(commands: Commands) -> None:
 
 
 def run_up(arguments: argparse.Namespace) -> int:
-    from ..cluster.supervisor import choosing_ports, stop
-    from .output import say
+    from ..cluster.launch.supervisor import choosing_ports, stop
+    from .common.output import say
 
     if arguments.example:
         print((CONFIGS / "three-brokers.toml").read_text("utf-8"), end="")
@@ -127,7 +127,7 @@ def run_up(arguments: argparse.Namespace) -> int:
 
 def _chosen_config(arguments: argparse.Namespace) -> "ClusterConfig":
     """Return the configuration in CONFIG, else that of the cluster in the data directory, else a new one."""
-    from ..cluster.data_directories import ClusterRefused, read_formatted
+    from ..cluster.directory.layout import ClusterRefused, read_formatted
 
     stored = read_formatted(data_of(arguments)) if arguments.config is None else None
     if stored is None:
@@ -145,10 +145,10 @@ def _start(config: "ClusterConfig") -> "tuple[FormattedCluster, ForkServer, Star
     """Start the cluster. Return it with its launcher and the state of its nodes. If this raises an exception, no
     process is left.
     """
-    from ..cluster.fork_server import ForkServer
-    from ..cluster.process_registry import forget
-    from ..cluster.startup import start
-    from ..cluster.supervisor import prepare, start_links
+    from ..cluster.directory.process_registry import forget
+    from ..cluster.launch.fork_server import ForkServer
+    from ..cluster.launch.startup import start
+    from ..cluster.launch.supervisor import prepare, start_links
 
     formatted = prepare(config)
     count = len(formatted.config.nodes)
@@ -156,7 +156,7 @@ def _start(config: "ClusterConfig") -> "tuple[FormattedCluster, ForkServer, Star
         f"starting {count} {'node' if count == 1 else 'nodes'} of {config.cluster.name} in {formatted.directory}",
         flush=True,
     )
-    from ..cluster.node_process import run_forked
+    from ..cluster.node.process import run_forked
 
     launcher = ForkServer(formatted, run_forked)
     try:
@@ -185,7 +185,7 @@ def _leave_supervisor() -> tuple[int, int]:
     """Fork the supervisor. The child gets 0 and a descriptor, to which it writes when the cluster is ready. The parent
     gets the exit code and -1.
     """
-    from ..cluster.fork_server import default_signals
+    from ..cluster.launch.fork_server import default_signals
 
     default_signals()
     reading, writing = os.pipe()
@@ -216,8 +216,8 @@ def _watch(
     supervised: bool,
 ) -> int:
     """Print what happens until Ctrl-C, or until no node is left. `ready` sends `code` to the waiting parent process."""
-    from ..cluster.restart_policy import Supervision, record_supervisor
-    from ..cluster.supervisor import stop
+    from ..cluster.launch.restart_policy import Supervision, record_supervisor
+    from ..cluster.launch.supervisor import stop
 
     write: Callable[[str], None] = _say
 
@@ -248,7 +248,7 @@ def _to_log(formatted: "FormattedCluster", ready: int, code: int) -> Callable[[s
     """Let the waiting parent process end. From now on this process writes to `DATA/supervisor.log`, with the function
     that is returned.
     """
-    from ..cluster.rotating_log import RotatingLog
+    from ..cluster.directory.rotating_log import RotatingLog
 
     path = formatted.directory / "supervisor.log"
     print(f"process {os.getpid()} restarts nodes that end, and logs it in {path}", flush=True)
@@ -262,8 +262,8 @@ def _to_log(formatted: "FormattedCluster", ready: int, code: int) -> Callable[[s
 
 
 def run_down(arguments: argparse.Namespace) -> int:
-    from ..cluster.discovery import find
-    from ..cluster.supervisor import stop
+    from ..cluster.directory.discovery import find
+    from ..cluster.launch.supervisor import stop
 
     formatted = find(data_of(arguments))
     ended, stubborn = stop(formatted.directory)
@@ -274,10 +274,10 @@ def run_down(arguments: argparse.Namespace) -> int:
 
 
 def run_ps(arguments: argparse.Namespace) -> int:
-    from ..cluster.discovery import existing
-    from ..cluster.process_registry import failure_of, living
+    from ..cluster.directory.discovery import existing
+    from ..cluster.directory.process_registry import failure_of, living
     from ..cluster.workloads.status import read_statuses
-    from .output import as_json, table
+    from .common.output import as_json, table
 
     formatted = existing(data_of(arguments))
     alive = {process.node: process for process in living(formatted.directory)}
@@ -339,7 +339,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .output import as_json, table
+    from .common.output import as_json, table
 
     with admin_of(arguments) as admin:
         picture = admin.describe_cluster(timeout=10.0)

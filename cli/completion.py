@@ -12,7 +12,7 @@ import argparse
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from .arguments import Commands, Parser
+from .common.arguments import Commands, Parser
 
 TOPICS = "barnabas topic list 2>/dev/null"
 NODES = "barnabas ps 2>/dev/null | sed 1d | cut -d' ' -f1"

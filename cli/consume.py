@@ -6,13 +6,13 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, WrongUsage, add_cluster, admin_of, bootstrap_of, positive, seconds, whole
-from .templates import separator, template
-from .time_arguments import as_datetime, moment
+from .common.arguments import Commands, WrongUsage, add_cluster, admin_of, bootstrap_of, positive, seconds, whole
+from .common.templates import separator, template
+from .common.time_arguments import as_datetime, moment
 
 if TYPE_CHECKING:
     from ..client import Consumer, ConsumerRecord
-    from ..client.positions import Where
+    from ..client.internals.positions import Where
 
 
 TOPIC_TIMEOUT_MS = 3_000
@@ -135,7 +135,7 @@ def _start(arguments: argparse.Namespace) -> "tuple[Where, int]":
 
 
 def _print(consumer: "Consumer", arguments: argparse.Namespace, line: Line, last: int) -> None:
-    from .progress import ProgressLine
+    from .common.progress import ProgressLine
 
     left: int | None = arguments.max_messages
     known = False  # whether the topic is known to exist
@@ -209,7 +209,7 @@ def _short_of(consumer: "Consumer", ends: dict[tuple[str, int], int]) -> bool:
 def _line(arguments: argparse.Namespace) -> Line:
     """Format a record for the output."""
     if arguments.json:
-        from .json_events import encode
+        from .common.json_events import encode
 
         return encode
     if arguments.format is not None:

@@ -3,7 +3,7 @@
 import argparse
 import re
 
-from .arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, seconds
+from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, seconds
 
 _PLACE = re.compile(r"(\d{1,9}):(-1|end|\d{1,18})", re.ASCII)
 
@@ -40,7 +40,7 @@ def run_delete_records(arguments: argparse.Namespace) -> int:
     with admin_of(arguments) as admin:
         starts = admin.delete_records(arguments.topic, offsets, timeout=arguments.timeout)
     if arguments.json:
-        from .output import as_json
+        from .common.output import as_json
 
         as_json({"topic": arguments.topic, "begins": {str(partition): start for partition, start in starts.items()}})
     else:

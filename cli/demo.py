@@ -11,8 +11,8 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, positive
-from .ending_signals import interrupt_on_ending_signals
+from .common.arguments import Commands, positive
+from .common.ending_signals import interrupt_on_ending_signals
 
 if TYPE_CHECKING:
     from ..bench.delivery_audit import AuditedFlow, DeliveryVerdict

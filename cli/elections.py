@@ -4,8 +4,8 @@ import argparse
 import sys
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, WrongUsage, add_cluster, admin_of, seconds
-from .partition_arguments import Place, name, place
+from .common.arguments import Commands, WrongUsage, add_cluster, admin_of, seconds
+from .common.partition_arguments import Place, name, place
 
 if TYPE_CHECKING:
     from ..actors.messages import Described, LogDescription, PartitionDescription, TopicId
@@ -66,7 +66,7 @@ def _not_preferred(picture: "Described") -> int:
 
 def _told(outcomes: "list[PartitionOutcome]", what: str, unchanged: str) -> int:
     from ..actors.errors import ErrorCode
-    from .output import say
+    from .common.output import say
 
     refused = [one for one in outcomes if one.error not in (ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED)]
     for one in refused:

@@ -4,12 +4,12 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, add_data, data_of, positive
-from .polling import pause
-from .time_arguments import moment
+from .common.arguments import Commands, add_data, data_of, positive
+from .common.polling import pause
+from .common.time_arguments import moment
 
 if TYPE_CHECKING:
-    from ..cluster.event_file import RecordedEvent
+    from ..cluster.directory.event_file import RecordedEvent
 
 AGAIN = 0.1  # seconds between two reads of the files; no portable call reports that a file has grown
 LATE_MS = 50  # an event is printed when it is this old, so that events of slower nodes can be sorted before it
@@ -40,9 +40,9 @@ def register(commands: Commands) -> None:
 
 
 def run_events(arguments: argparse.Namespace) -> int:
-    from ..cluster.discovery import existing
-    from ..cluster.event_file import Tails
-    from ..cluster.supervisor import known_node
+    from ..cluster.directory.discovery import existing
+    from ..cluster.directory.event_file import Tails
+    from ..cluster.directory.layout import known_node
 
     formatted = existing(data_of(arguments))
     config = formatted.config

@@ -5,13 +5,13 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, add_cluster, add_json, bootstrap_of, data_of, positive
-from .partition_arguments import name, place
-from .polling import pause
-from .time_arguments import moment
+from .common.arguments import Commands, add_cluster, add_json, bootstrap_of, data_of, positive
+from .common.partition_arguments import name, place
+from .common.polling import pause
+from .common.time_arguments import moment
 
 if TYPE_CHECKING:
-    from ..cluster.event_file import RecordedEvent
+    from ..cluster.directory.event_file import RecordedEvent
     from ..cluster.event_summary import EventSummary
 
 QUIET_MS = 250  # print a sentence when no related event came for this long
@@ -113,8 +113,8 @@ class _Files:
     """Reads the event files of nodes on this machine."""
 
     def __init__(self, arguments: argparse.Namespace) -> None:
-        from ..cluster.discovery import existing
-        from ..cluster.event_file import Tails
+        from ..cluster.directory.discovery import existing
+        from ..cluster.directory.event_file import Tails
 
         config = existing(data_of(arguments)).config
         self._tails = Tails({node.id: config.data_of(node) for node in config.nodes})
@@ -153,7 +153,7 @@ class _Wire:
 
     def next(self) -> "list[RecordedEvent]":
         from ..actors.clients.observer import EndpointsKnown, EventsReported, NodeDied
-        from ..cluster.event_file import decoded
+        from ..cluster.directory.event_file import decoded
 
         found: list[RecordedEvent] = []
         for fact in self._observer.facts(0.1):
@@ -177,6 +177,6 @@ class _Wire:
 
 
 def _source(arguments: argparse.Namespace) -> "_Files | _Wire":
-    from .arguments import elsewhere
+    from .common.arguments import elsewhere
 
     return _Wire(bootstrap_of(arguments)) if elsewhere(arguments) else _Files(arguments)

@@ -5,14 +5,14 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, seconds
-from .time_arguments import EXPECTED, moment
+from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, seconds
+from .common.time_arguments import EXPECTED, moment
 
 if TYPE_CHECKING:
     from ..actors.messages.group_admin import GroupDescription, MemberDescription
     from ..client import Admin
     from ..client.group_admin import GroupLag
-    from ..client.positions import Where
+    from ..client.internals.positions import Where
 
 KINDS = ("consumer", "classic")
 
@@ -102,7 +102,7 @@ def register(commands: Commands) -> None:
 def run_list(arguments: argparse.Namespace) -> int:
     with admin_of(arguments) as admin:
         found = admin.list_groups(arguments.state, arguments.kind, timeout=arguments.timeout)
-    from .output import as_json, table
+    from .common.output import as_json, table
 
     if arguments.json:
         as_json([{"group": one.group, "kind": one.kind, "state": one.state} for one in found])
@@ -114,7 +114,7 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .output import as_json
+    from .common.output import as_json
 
     with admin_of(arguments) as admin:
         names = arguments.groups or [one.group for one in admin.list_groups(timeout=arguments.timeout)]
@@ -134,7 +134,7 @@ def run_describe(arguments: argparse.Namespace) -> int:
 
 def run_reset(arguments: argparse.Namespace) -> int:
     to = _where(arguments.to)
-    from .output import as_json, table
+    from .common.output import as_json, table
 
     with admin_of(arguments) as admin:
         places = _places(admin, arguments.topic, arguments.timeout) if arguments.topic else None
@@ -198,7 +198,7 @@ def _places(admin: "Admin", topics: Sequence[str], timeout: float) -> list[tuple
 
 
 def _show(picture: "GroupDescription", rows: "Sequence[GroupLag]") -> None:
-    from .output import table
+    from .common.output import table
 
     members = len(picture.members)
     many = "no members" if members == 0 else "one member" if members == 1 else f"{members} members"

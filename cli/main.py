@@ -19,10 +19,10 @@ from contextlib import suppress
 from importlib import import_module
 from typing import TYPE_CHECKING, cast
 
-from .output import say
+from .common.output import say
 
 if TYPE_CHECKING:
-    from .arguments import Parser
+    from .common.arguments import Parser
 
 DESCRIPTION = "A replicated event log that Kafka's clients and tools can use."
 NOTES = """Commands find the cluster by --bootstrap, by --data, by the variable BARNABAS_BOOTSTRAP, or in
@@ -41,12 +41,12 @@ _OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "t
 _REFUSALS = (
     ("client.arguments", "WrongValue"),
     ("client.errors", "BarnabasError"),
-    ("cluster.config", "ConfigError"),
-    ("cluster.data_directories", "ClusterRefused"),
+    ("cluster.config.loading", "ConfigError"),
+    ("cluster.directory.layout", "ClusterRefused"),
     ("storage.checkpoint", "ForeignDirectory"),
-    ("storage.disk", "StorageError"),
+    ("storage.disk.interface", "StorageError"),
     ("transport.errors", "TransportError"),
-    ("cli.arguments", "WrongUsage"),
+    ("cli.common.arguments", "WrongUsage"),
 )
 _ADVICE = {
     errno.ENOSPC: "; free some space, or choose another place",
@@ -87,7 +87,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def parser(command: str = "") -> "Parser":
     """Return the parser with all commands and options, or one that knows at least `command`."""
     from .. import __version__
-    from .arguments import Commands, Parser
+    from .common.arguments import Commands, Parser
 
     top = Parser(prog="barnabas", description=DESCRIPTION, notes=NOTES)
     top.add_argument("--version", action="version", version=f"barnabas {__version__}")

@@ -7,14 +7,14 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..cluster.shipped_configs import CONFIGS
-from .arguments import Commands, WrongUsage, add_data, data_of, positive
+from ..cluster.config.shipped import CONFIGS
+from .common.arguments import Commands, WrongUsage, add_data, data_of, positive
 
 if TYPE_CHECKING:
-    from ..cluster.data_directories import FormattedCluster
-    from ..cluster.node_reports import NodeReport
-    from ..cluster.process_registry import NodeProcess
-    from ..cluster.settings import NodeConfig
+    from ..cluster.config.settings import NodeConfig
+    from ..cluster.directory.layout import FormattedCluster
+    from ..cluster.directory.process_registry import NodeProcess
+    from ..cluster.node.reports import NodeReport
 
 
 def register(commands: Commands) -> None:
@@ -90,8 +90,8 @@ def named_signal(text: str) -> signal.Signals:
 
 
 def run_kill(arguments: argparse.Namespace) -> int:
-    from ..cluster.data_directories import ClusterRefused
-    from ..cluster.process_registry import kill
+    from ..cluster.directory.layout import ClusterRefused
+    from ..cluster.directory.process_registry import kill
 
     formatted, node, process = _one(arguments)
     if process is None:
@@ -110,12 +110,12 @@ def run_kill(arguments: argparse.Namespace) -> int:
 
 def run_restart(arguments: argparse.Namespace) -> int:
     formatted, node, process = _one(arguments)
-    from ..cluster.fork_server import ForkServer
-    from ..cluster.node_process import run_forked
-    from ..cluster.process_registry import forget, supervisor_of, terminate
-    from ..cluster.restart_policy import await_restart
-    from ..cluster.startup import await_process
-    from ..cluster.supervisor import STOP_PATIENCE, start_links
+    from ..cluster.directory.process_registry import STOP_PATIENCE, forget, supervisor_of, terminate
+    from ..cluster.launch.fork_server import ForkServer
+    from ..cluster.launch.restart_policy import await_restart
+    from ..cluster.launch.startup import await_process
+    from ..cluster.launch.supervisor import start_links
+    from ..cluster.node.process import run_forked
 
     supervisor = supervisor_of(formatted.directory)
     launcher = ForkServer(formatted, run_forked)
@@ -138,9 +138,9 @@ def restart_command(directory: Path, node: int) -> list[str]:
 
 
 def run_node(arguments: argparse.Namespace) -> int:
-    from ..cluster.config import load
-    from ..cluster.formatting import new_id
-    from ..cluster.standalone_node import format_node, formatted_node
+    from ..cluster.config.loading import load
+    from ..cluster.directory.formatting import new_id
+    from ..cluster.launch.standalone_node import format_node, formatted_node
 
     if arguments.format != (arguments.cluster_id is not None):
         raise WrongUsage("give both --format and --cluster-id ID, or neither")
@@ -158,8 +158,8 @@ def run_node(arguments: argparse.Namespace) -> int:
 
 
 def run_container(arguments: argparse.Namespace) -> int:
-    from ..cluster.kafka_environment import ignored_variables, prepare_broker
-    from .output import say
+    from ..cluster.launch.kafka_environment import ignored_variables, prepare_broker
+    from .common.output import say
 
     if ignored := ignored_variables(os.environ):
         say(f"these variables are ignored: {', '.join(ignored)}")
@@ -171,8 +171,8 @@ def run_container(arguments: argparse.Namespace) -> int:
 
 
 def _run_in_foreground(formatted: "FormattedCluster", node_id: int) -> int:
-    from ..cluster import node_process
-    from ..cluster.process_registry import forget_myself, record
+    from ..cluster.directory.process_registry import forget_myself, record
+    from ..cluster.node import process as node_process
 
     record(formatted.directory, node_id, os.getpid())
     try:
@@ -196,9 +196,9 @@ class _Foreground:
 
 def _one(arguments: argparse.Namespace) -> "tuple[FormattedCluster, NodeConfig, NodeProcess | None]":
     """Return the node with this id, and its process if it runs."""
-    from ..cluster.discovery import existing
-    from ..cluster.process_registry import living
-    from ..cluster.supervisor import known_node
+    from ..cluster.directory.discovery import existing
+    from ..cluster.directory.layout import known_node
+    from ..cluster.directory.process_registry import living
 
     formatted = existing(data_of(arguments))
     node = known_node(formatted, arguments.node)

@@ -16,18 +16,18 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from ..storage import user_text
+from ..client import user_text
 from ..storage.limits import MAX_BATCH
-from .arguments import Commands, WrongUsage, add_cluster, bootstrap_of, positive, seconds, whole
-from .output import counted
-from .progress import ProgressLine
-from .templates import separator
-from .time_arguments import as_datetime, moment
+from .common.arguments import Commands, WrongUsage, add_cluster, bootstrap_of, positive, seconds, whole
+from .common.output import counted
+from .common.progress import ProgressLine
+from .common.templates import separator
+from .common.time_arguments import as_datetime, moment
 
 if TYPE_CHECKING:
     from ..client import FailedRecord, Producer, SendFuture
     from ..client.errors import BarnabasError
-    from .json_events import ParsedRecord
+    from .common.json_events import ParsedRecord
 
 
 TOPIC_TIMEOUT_MS = 3_000
@@ -280,7 +280,7 @@ def _send_one(
 
 
 def _given(line: bytes, number: int, arguments: argparse.Namespace) -> ParsedRecord:
-    from .json_events import NoEvent, ParsedRecord, decode
+    from .common.json_events import NoEvent, ParsedRecord, decode
 
     if not arguments.json:
         key, value = _pair(line, number, arguments)
@@ -300,7 +300,7 @@ def _pair(line: bytes, number: int, arguments: argparse.Namespace) -> tuple[byte
     if arguments.key_separator is not None:
         first, found, line = line.partition(arguments.key_separator)
         if not found:
-            from .json_events import NoEvent
+            from .common.json_events import NoEvent
 
             raise NoEvent(f"line {number} has no key separator `{repr(os.fsdecode(arguments.key_separator))[1:-1]}`")
         key = first if key is None else key
@@ -314,7 +314,7 @@ def _input(arguments: argparse.Namespace, news: _News) -> Iterator[list[bytes]]:
     guessed = False
 
     def on_guess(number: int) -> None:
-        from .output import say
+        from .common.output import say
 
         nonlocal guessed
         if not guessed:
@@ -333,7 +333,7 @@ def _whole(pieces: Iterator[bytes]) -> Iterator[list[bytes]]:
     for piece in pieces:
         data += piece
         if len(data) > user_text.MAX_LINE_BYTES:
-            from .json_events import NoEvent
+            from .common.json_events import NoEvent
 
             raise NoEvent(f"a record of more than {user_text.MAX_LINE_BYTES} bytes is too large for every topic")
     yield [bytes(data)]
@@ -369,7 +369,7 @@ def _read(news: _News) -> Iterator[bytes]:
 
 def _account(topic: str, news: _News, refusal: Exception | None) -> int:
     from ..client.errors import UnknownOutcome
-    from .output import say
+    from .common.output import say
 
     errors = [error for error in (news.first, refusal) if error is not None]
     for error in errors:

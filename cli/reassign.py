@@ -3,10 +3,10 @@
 import argparse
 from typing import TYPE_CHECKING
 
-from ..cluster.units import BYTES, amount
-from .arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of, seconds, whole
-from .partition_arguments import Place, as_file, name, place, target, targets_in
-from .reassignment_progress import await_moves, moves, size
+from ..cluster.config.units import BYTES, amount
+from .common.arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of, seconds, whole
+from .common.partition_arguments import Place, as_file, name, place, target, targets_in
+from .common.reassignment_progress import await_moves, moves, size
 
 if TYPE_CHECKING:
     from ..actors.messages import Described
@@ -122,7 +122,7 @@ def rate(text: str) -> int:
 
 def run_plan(arguments: argparse.Namespace) -> int:
     from ..client.reassignment_plans import effect_of
-    from .output import as_json, numbers, table
+    from .common.output import as_json, numbers, table
 
     with admin_of(arguments) as admin:
         picture = admin.describe_cluster(timeout=arguments.timeout)
@@ -185,7 +185,7 @@ def run_execute(arguments: argparse.Namespace) -> int:
 
 
 def _carried_out(admin: "Admin", plan: "Plan", arguments: argparse.Namespace) -> int:
-    from .output import say
+    from .common.output import say
 
     refused = admin.reassign(plan, timeout=arguments.timeout)
     begun = {*plan} - {(one.topic, one.index) for one in refused}
@@ -215,7 +215,7 @@ def _left(picture: "Described", of: set[Place]) -> list[Place]:
 
 
 def run_show(arguments: argparse.Namespace) -> int:
-    from .output import as_json, numbers, table
+    from .common.output import as_json, numbers, table
 
     with admin_of(arguments) as admin:
         picture = admin.describe_cluster(timeout=arguments.timeout)
@@ -254,7 +254,7 @@ def run_show(arguments: argparse.Namespace) -> int:
 
 
 def run_cancel(arguments: argparse.Namespace) -> int:
-    from .output import say
+    from .common.output import say
 
     named = [place(text) for text in arguments.partitions]
     with admin_of(arguments) as admin:

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ..storage.checkpoint import RECOVERY_POINTS, read_offsets
-from ..storage.files import FileReader
-from ..storage.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
+from ..storage.disk.files import FileReader
+from ..storage.log.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 from ..storage.verify import Finding
 
 ASIDE = ".damaged"

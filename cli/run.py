@@ -4,9 +4,9 @@ import argparse
 import os
 import signal
 
-from .arguments import BOOTSTRAP, Commands, WrongUsage
-from .cluster_options import add_cluster_options, named_config, with_options
-from .ending_signals import interrupt_on_ending_signals
+from .common.arguments import BOOTSTRAP, Commands, WrongUsage
+from .common.cluster_options import add_cluster_options, named_config, with_options
+from .common.ending_signals import interrupt_on_ending_signals
 
 SERVERS = "KAFKA_BOOTSTRAP_SERVERS"
 NOT_EXECUTABLE, NOT_FOUND, SIGNALLED = 126, 127, 128  # the exit codes of shells
@@ -35,8 +35,8 @@ def run_command(arguments: argparse.Namespace) -> int:
         raise WrongUsage("there is no command to run, expected for example `barnabas run -- npm test`")
     config = with_options(named_config(arguments), arguments)
     from ..cluster.cluster import Cluster
-    from ..cluster.config_overrides import in_one_directory
-    from ..cluster.fork_server import default_signals
+    from ..cluster.config.overrides import in_one_directory
+    from ..cluster.launch.fork_server import default_signals
 
     default_signals()
     interrupt_on_ending_signals()
@@ -48,8 +48,8 @@ def _call(words: list[str], environment: dict[str, str]) -> int:
     """Run the command to its end. It gets our signals, and keeps its cluster while it cleans up."""
     import subprocess
 
-    from ..cluster.fork_server import ENDING
-    from .output import say
+    from ..cluster.launch.fork_server import ENDING
+    from .common.output import say
 
     early: list[int] = []  # signals that arrive while the command starts
     command: subprocess.Popen[bytes] | None = None

@@ -2,8 +2,8 @@
 
 import argparse
 
-from .arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, positive, seconds
-from .configs import add_all, add_changes, given, show
+from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, positive, seconds
+from .common.configs import add_all, add_changes, given, show
 
 
 def register(verbs: Commands) -> None:

@@ -4,8 +4,8 @@ import argparse
 from typing import TYPE_CHECKING
 
 from . import topic_changes
-from .arguments import Commands, add_cluster, add_json, admin_of, positive, seconds
-from .configs import given
+from .common.arguments import Commands, add_cluster, add_json, admin_of, positive, seconds
+from .common.configs import given
 
 if TYPE_CHECKING:
     from ..actors.messages import TopicDescription
@@ -81,7 +81,7 @@ def run_create(arguments: argparse.Namespace) -> int:
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from .output import as_json
+    from .common.output import as_json
 
     with admin_of(arguments) as admin:
         names = admin.list_topics(timeout=arguments.timeout)
@@ -94,7 +94,7 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .output import as_json
+    from .common.output import as_json
 
     with admin_of(arguments) as admin:
         pictures = admin.describe_topics(arguments.topics or None, timeout=arguments.timeout)
@@ -135,7 +135,7 @@ def _plain(picture: "TopicDescription") -> dict[str, object]:
 
 
 def _show(picture: "TopicDescription") -> None:
-    from .output import numbers, table, wrapped
+    from .common.output import numbers, table, wrapped
 
     durability = picture.configs.get("durability", "?")
     meaning = {"fsync": "acknowledged records are on disk", "os": "acknowledged records are in the page cache"}.get(

@@ -2,7 +2,7 @@
 
 import argparse
 
-from .arguments import Commands, add_cluster, add_json, bootstrap_of, positive, seconds, whole
+from .common.arguments import Commands, add_cluster, add_json, bootstrap_of, positive, seconds, whole
 
 
 def register(commands: Commands) -> None:
@@ -28,7 +28,7 @@ def register(commands: Commands) -> None:
 
 def run_trace(arguments: argparse.Namespace) -> int:
     from ..client.tracer import Tracer
-    from .output import as_json
+    from .common.output import as_json
 
     with Tracer(bootstrap_of(arguments)) as tracer:
         tracer.trace(

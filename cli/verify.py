@@ -5,10 +5,10 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from .arguments import Commands, WrongUsage, add_json
+from .common.arguments import Commands, WrongUsage, add_json
 
 if TYPE_CHECKING:
-    from ..storage.files import FileReader
+    from ..storage.disk.files import FileReader
     from ..storage.verify import Finding
     from .repair_advice import Repair
 
@@ -39,7 +39,7 @@ def register(commands: Commands) -> None:
 def run_verify(arguments: argparse.Namespace) -> int:
     nodes, copies, findings = examine(Path(arguments.data))
     from ..storage.checkpoint import IDENTITY
-    from .output import as_json, counted
+    from .common.output import as_json, counted
     from .repair_advice import repairs
 
     alone = Path(arguments.data, IDENTITY).is_file()
@@ -101,7 +101,7 @@ def examine(directory: Path) -> "tuple[list[str], dict[str, list[str]], list[tup
     Raises ClusterRefused if the cluster is running, or if there is none.
     """
     directories = _directories(directory)
-    from ..storage.files import FileReader
+    from ..storage.disk.files import FileReader
     from ..storage.verify import verify_data_dir, verify_log
 
     nodes = {name: FileReader(path) for name, path in directories.items()}
@@ -119,9 +119,9 @@ def examine(directory: Path) -> "tuple[list[str], dict[str, list[str]], list[tup
 
 def _directories(directory: Path) -> dict[str, Path]:
     """Return the data directories and their names for the output."""
-    from ..cluster.data_directories import ClusterRefused, read_formatted
-    from ..cluster.process_registry import living
-    from ..cluster.supervisor import pids
+    from ..cluster.directory.layout import ClusterRefused, read_formatted
+    from ..cluster.directory.process_registry import living
+    from ..cluster.launch.supervisor import pids
     from ..storage.checkpoint import IDENTITY
 
     formatted = read_formatted(directory)

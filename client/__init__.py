@@ -11,12 +11,20 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from ..actors.errors import ErrorCode as ErrorCode
     from ..actors.messages.admin import ConfigEntry as ConfigEntry
+    from ..actors.messages.admin import ConfigSource as ConfigSource
+    from ..actors.messages.admin import ConfigSynonym as ConfigSynonym
+    from ..actors.messages.admin import LogDescription as LogDescription
+    from ..actors.messages.admin import PartitionOutcome as PartitionOutcome
     from ..actors.messages.admin import Reassignment as Reassignment
     from ..actors.messages.describe_cluster import BrokerDescription as BrokerDescription
+    from ..actors.messages.describe_cluster import Described as Described
     from ..actors.messages.describe_cluster import PartitionDescription as PartitionDescription
     from ..actors.messages.describe_cluster import TopicDescription as TopicDescription
+    from ..actors.messages.envelope import Partition as Partition
     from ..actors.messages.group_admin import GroupDescription as GroupDescription
+    from ..actors.messages.group_admin import GroupListing as GroupListing
     from ..actors.messages.group_admin import MemberDescription as MemberDescription
+    from ..actors.messages.groups import TopicPartitions as TopicPartitions
     from .admin import Admin as Admin
     from .asyncio_admin import AsyncAdmin as AsyncAdmin
     from .asyncio_consumer import AsyncConsumer as AsyncConsumer
@@ -27,6 +35,7 @@ if TYPE_CHECKING:
     from .delivery import SendFuture as SendFuture
     from .fetch_buffer import ConsumerRecord as ConsumerRecord
     from .fetch_buffer import TopicPartition as TopicPartition
+    from .group_admin import GroupLag as GroupLag
     from .producer import Producer as Producer
     from .runtime import Runtime as Runtime
 
@@ -37,13 +46,21 @@ _HOMES = {
     "AsyncProducer": ".asyncio_producer",
     "BrokerDescription": "..actors.messages.describe_cluster",
     "ConfigEntry": "..actors.messages.admin",
+    "ConfigSource": "..actors.messages.admin",
+    "ConfigSynonym": "..actors.messages.admin",
     "Consumer": ".consumer",
     "ConsumerRecord": ".fetch_buffer",
+    "Described": "..actors.messages.describe_cluster",
     "ErrorCode": "..actors.errors",
     "FailedRecord": ".delivery",
     "GroupDescription": "..actors.messages.group_admin",
+    "GroupLag": ".group_admin",
+    "GroupListing": "..actors.messages.group_admin",
+    "LogDescription": "..actors.messages.admin",
     "MemberDescription": "..actors.messages.group_admin",
+    "Partition": "..actors.messages.envelope",
     "PartitionDescription": "..actors.messages.describe_cluster",
+    "PartitionOutcome": "..actors.messages.admin",
     "Producer": ".producer",
     "Reassignment": "..actors.messages.admin",
     "RecordMetadata": ".delivery",
@@ -51,6 +68,7 @@ _HOMES = {
     "SendFuture": ".delivery",
     "TopicDescription": "..actors.messages.describe_cluster",
     "TopicPartition": ".fetch_buffer",
+    "TopicPartitions": "..actors.messages.groups",
 }
 
 

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 
 from ..actors.messages import Described
 from ..actors.messages.group_admin import GroupDescription, GroupListing
-from .core import PendingRequest
 from .errors import UnknownGroup
 from .fetch_buffer import TopicPartition
 from .group_admin import (
@@ -20,7 +19,8 @@ from .group_admin import (
     queries_at,
     with_leader,
 )
-from .positions import Where
+from .internals.core import PendingRequest
+from .internals.positions import Where
 
 
 class AdminGroups(GroupAdmin):

@@ -12,10 +12,10 @@ from typing import Self
 
 from ..actors.messages import Described, LogDescription, Partition, TopicDescription, TopicId
 from ..actors.messages.admin import ConfigEntry, PartitionOutcome, Reassignment
-from .admin_core import AdminCore, broker_name, config_changes, in_parts
 from .arguments import ConfigValue
 from .asyncio_admin_groups import AsyncAdminGroups
-from .signatures import checked
+from .internals.admin_core import AdminCore, broker_name, config_changes, in_parts
+from .internals.signatures import checked
 
 
 @checked()

@@ -10,8 +10,6 @@ from collections.abc import Mapping, Sequence
 
 from ..actors.messages import Described
 from ..actors.messages.group_admin import GroupDescription, GroupListing
-from .asyncio_bridge import OnLoop
-from .core import PendingRequest
 from .errors import UnknownGroup
 from .fetch_buffer import TopicPartition
 from .group_admin import (
@@ -25,7 +23,9 @@ from .group_admin import (
     queries_at,
     with_leader,
 )
-from .positions import Where
+from .internals.asyncio_bridge import OnLoop
+from .internals.core import PendingRequest
+from .internals.positions import Where
 
 
 class AsyncAdminGroups(GroupAdmin, OnLoop):

@@ -14,12 +14,12 @@ from typing import Self
 from ..actors.clients.commands import Start
 from ..actors.messages import EARLIEST, LATEST
 from .arguments import Time, milliseconds
-from .asyncio_bridge import Bridge, OnLoop
-from .consumer_core import KNOWN_WITHIN, ConsumerCore
 from .fetch_buffer import ConsumerRecord, TopicPartition
-from .positions import Where, start_at
-from .rebalance_handling import CLOSE_TIMEOUT
-from .signatures import checked
+from .internals.asyncio_bridge import Bridge, OnLoop
+from .internals.consumer_core import KNOWN_WITHIN, ConsumerCore
+from .internals.positions import Where, start_at
+from .internals.rebalance_handling import CLOSE_TIMEOUT
+from .internals.signatures import checked
 
 
 @checked()

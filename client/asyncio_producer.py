@@ -14,11 +14,11 @@ from typing import Self
 
 from ..actors.clients.record_columns import RecordColumns
 from .arguments import MAX_INT32, Time, as_whole
-from .asyncio_bridge import Bridge, OnLoop
 from .delivery import FailedRecord, OnError, RecordMetadata, SendFuture
 from .errors import BufferFull, OperationTimeout
-from .producer_core import Headers, ProducerCore, each_pair, key_and_value
-from .signatures import checked
+from .internals.asyncio_bridge import Bridge, OnLoop
+from .internals.producer_core import Headers, ProducerCore, each_pair, key_and_value
+from .internals.signatures import checked
 
 RUN = 256  # records that one task may send before other tasks get a turn
 

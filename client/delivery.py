@@ -18,10 +18,10 @@ from ..actors.clients.commands import Failure, SendRows, Why
 from ..actors.clients.record_columns import Odd
 from ..actors.kernel import Millis
 from .arguments import as_timeout, require_function
-from .core import Reply, call_back
 from .errors import BarnabasError, OperationTimeout, delivery_error
-from .fork_guard import ForkGuard
-from .send_buffer import RUN, SendBuffer
+from .internals.core import Reply, call_back
+from .internals.fork_guard import ForkGuard
+from .internals.send_buffer import RUN, SendBuffer
 
 
 class RecordMetadata(NamedTuple):

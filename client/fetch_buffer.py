@@ -8,8 +8,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
 from ..actors.clients.commands import Failure
-from .core import Reply
 from .errors import BarnabasError, error_of
+from .internals.core import Reply
 
 if TYPE_CHECKING:  # an admin needs `TopicPartition`, but no code for records
     from ..actors.clients.consumer_callbacks import Chunk

@@ -29,10 +29,10 @@ from ..actors.messages import (
 )
 from ..actors.messages.group_admin import GroupDescription, GroupListing, MemberDescription
 from ..actors.messages.offsets import NewOffset, OffsetOutcome
-from .core import ClientCore, PendingRequest
 from .errors import Refused, UnknownTopic
 from .fetch_buffer import TopicPartition
-from .positions import Where, start_at
+from .internals.core import ClientCore, PendingRequest
+from .internals.positions import Where, start_at
 
 ANY_TERM = -1
 

@@ -16,10 +16,10 @@ from types import TracebackType
 from typing import Self
 
 from ..actors.clients.observer import Fact, ObserverActor
-from .core import ClientCore, Reply
-from .fork_guard import ForkGuard
+from .internals.core import ClientCore, Reply
+from .internals.fork_guard import ForkGuard
+from .internals.signatures import checked
 from .runtime import Runtime, endpoints
-from .signatures import checked
 
 
 class _Outlet:

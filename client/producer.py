@@ -13,8 +13,8 @@ from .delivery import FailedRecord as FailedRecord
 from .delivery import RecordMetadata as RecordMetadata
 from .delivery import SendFuture as SendFuture
 from .errors import BufferFull, OperationTimeout
-from .producer_core import FEW, Headers, ProducerCore, each_pair
-from .signatures import checked
+from .internals.producer_core import FEW, Headers, ProducerCore, each_pair
+from .internals.signatures import checked
 
 
 @checked(without=("send", "send_many"))

@@ -23,11 +23,11 @@ import msgspec
 from ..actors.clients.commands import Failure
 from ..actors.clients.tracer import Trace, TracerActor
 from ..actors.messages import PartitionDescription, ReplicaMeasure
-from .core import ClientCore, Reply
 from .errors import error_of
-from .fork_guard import ForkGuard
+from .internals.core import ClientCore, Reply
+from .internals.fork_guard import ForkGuard
+from .internals.signatures import checked
 from .runtime import Runtime, endpoints
-from .signatures import checked
 
 
 class TraceStep(msgspec.Struct, frozen=True):

@@ -16,11 +16,11 @@ from ..actors.clients.leadership_cache import LeadershipCache
 from ..actors.kernel import Actor, Incarnation, Message
 from ..actors.messages import TOPIC_LEADERSHIP
 from ..actors.node import Node
-from ..storage.memory_disk import MemoryDisk
+from ..storage.disk.memory import MemoryDisk
 from ..transport.codec import AnotherVersion
 from ..transport.node_loop import CLIENT, Ending, NodeLoop
 from .errors import BarnabasError, ForkedClient
-from .fork_guard import forks
+from .internals.fork_guard import forks
 
 
 class ZeroMqRuntime:

@@ -1,6 +1,6 @@
 """Generates the page that describes all events: `python -m barnabas.cluster.catalogue > docs/events.md`.
 
-Names, fields and sentences come from the event classes in `actors/*events.py`. A test compares the stored page with
+Names, fields and sentences come from the event classes in `actors/events/`. A test compares the stored page with
 them, so the page agrees with what the nodes write. The causes are examples.
 """
 
@@ -12,9 +12,9 @@ from types import ModuleType
 
 import msgspec
 
-from .. import actors
+from ..actors import events as package
 from ..actors.kernel import Event, address
-from .event_file import LIMIT_BYTES, happened
+from .directory.event_file import LIMIT_BYTES, happened
 
 PREFACE = """\
 # Events
@@ -158,8 +158,8 @@ CAUSES = {
 
 def modules() -> list[ModuleType]:
     """Import the modules that define event classes, sorted by name."""
-    names = sorted(module.name for module in pkgutil.iter_modules(actors.__path__) if module.name.endswith("events"))
-    return [importlib.import_module(f"{actors.__name__}.{name}") for name in names]
+    names = sorted(module.name for module in pkgutil.iter_modules(package.__path__))
+    return [importlib.import_module(f"{package.__name__}.{name}") for name in names]
 
 
 def events() -> list[type[Event]]:

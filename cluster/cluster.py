@@ -33,21 +33,21 @@ from msgspec.structs import replace
 from ..client import Admin, Consumer, Producer
 from ..client.arguments import FOREVER, ConfigValue, as_amount
 from ..client.errors import BarnabasError
-from ..client.fork_guard import ForkGuard
-from ..client.signatures import checked
-from .config import ClusterConfig, load, local
-from .config_overrides import with_broker_configs
-from .data_directories import ClusterRefused, FormattedCluster, read_formatted
-from .node_backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
-from .process_registry import NodeProcess, forget_control
-from .readiness import await_committed, await_in_sync
-from .settings import Faults, LinkKind
+from ..client.internals.fork_guard import ForkGuard
+from ..client.internals.signatures import checked
+from .config.loading import ClusterConfig, load, local
+from .config.overrides import with_broker_configs
+from .config.settings import Faults, LinkKind
+from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
+from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
+from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
+from .launch.readiness import await_committed, await_in_sync
+from .launch.supervisor import choosing_ports, prepare
 from .snapshots import Snapshot, check_usable, copy_identities, fork_config, load_into, save
-from .supervisor import STOP_PATIENCE, choosing_ports, known_node, prepare
 
 if TYPE_CHECKING:
-    from .protocol_faults import ProtocolFaults, Requests
-    from .time_control import TimeControl
+    from .faults.protocol import ProtocolFaults, Requests
+    from .faults.time_control import TimeControl
     from .workloads.status import WorkloadStatus
 
 
@@ -387,14 +387,14 @@ class Cluster:
     @property
     def faults(self) -> "ProtocolFaults":
         """Makes brokers fail, delay or disconnect the requests of Kafka clients."""
-        from .protocol_faults import ProtocolFaults
+        from .faults.protocol import ProtocolFaults
 
         return ProtocolFaults(self.formatted)
 
     @property
     def requests(self) -> "Requests":
         """`requests(api="Fetch")` returns what Kafka clients have sent, and `requests.clear()` forgets it."""
-        from .protocol_faults import Requests
+        from .faults.protocol import Requests
 
         return Requests(self.formatted)
 
@@ -430,8 +430,8 @@ class Cluster:
         self._time().thaw()
 
     def _time(self) -> "TimeControl":
-        from .fault_injection import control_directory
-        from .time_control import TimeControl
+        from .faults.disk_and_clock import control_directory
+        from .faults.time_control import TimeControl
 
         return TimeControl(control_directory(self.formatted), self._hosts().running)
 

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from .event_file import RecordedEvent
+from .directory.event_file import RecordedEvent
 
 TOGETHER_MS = 1_000
 NAMED = 6  # a summary names so many partitions, and counts the others

@@ -15,20 +15,20 @@ from msgspec.structs import replace
 
 from ..actors.broker.log_directories import key_of
 from ..storage.checkpoint import IDENTITY
-from ..storage.disk import flush_now
-from ..storage.log import Log
-from ..storage.real_disk import RealDisk
-from ..storage.recovery import RecoverLog
-from ..storage.segment import SEGMENT_NAME, SNAPSHOT_SUFFIX
-from ..storage.settings import LogSettings
+from ..storage.disk.interface import flush_now
+from ..storage.disk.real import RealDisk
+from ..storage.log.log import Log
+from ..storage.log.recovery import RecoverLog
+from ..storage.log.segment import SEGMENT_NAME, SNAPSHOT_SUFFIX
+from ..storage.log.settings import LogSettings
 from ..storage.uuids import parse_uuid
-from .config_overrides import in_one_directory
-from .data_directories import ClusterRefused, FormattedCluster
-from .formatting import data_names
-from .moved_addresses import record_move
-from .node_backends import Isolation
-from .settings import FREE_KAFKA_PORT, FREE_PORT, ClusterConfig
-from .temporary_directories import DirectoryRemover
+from .config.overrides import in_one_directory
+from .config.settings import FREE_KAFKA_PORT, FREE_PORT, ClusterConfig
+from .directory.formatting import data_names
+from .directory.layout import ClusterRefused, FormattedCluster
+from .directory.moved_addresses import record_move
+from .directory.temporary_directories import DirectoryRemover
+from .launch.backends import Isolation
 
 ROLLED_BYTES = 1 << 20  # copying a smaller segment costs little
 

@@ -23,9 +23,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..actors.admin_events import UncleanElection
-from ..actors.broker_events import BadRecords, LogDamaged, LogQuarantined
-from ..actors.events import BrokerRegisteredEvent
+from ..actors.events.admin import UncleanElection
+from ..actors.events.broker import BadRecords, LogDamaged, LogQuarantined
+from ..actors.events.controller import BrokerRegisteredEvent
 from ..actors.kernel import Address, Event
 from .history import Op
 from .moves.storage_corruption import BitRot, LostWrite, LyingDisk, OlderDisk, WipedDisk

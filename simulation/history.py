@@ -39,7 +39,7 @@ from typing import Literal
 
 import msgspec
 
-from ..storage.user_text import read_user_file
+from ..client.user_text import read_user_file
 
 Kind = Literal["send", "poll", "latest", "assign", "commit", "committed", "crash", "end"]
 Outcome = Literal["ok", "info", "fail"]

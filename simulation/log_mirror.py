@@ -16,7 +16,7 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from typing import NamedTuple, Protocol
 
-from ..storage.records import BatchHeader
+from ..storage.records.batch import BatchHeader
 
 _MODULUS = (1 << 61) - 1
 _FACTOR = 0x9E3779B97F4A7C15

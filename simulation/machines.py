@@ -10,8 +10,8 @@ from ..actors.kernel import Actor
 from ..actors.messages import TOPIC_METADATA
 from ..actors.metadata.broker_configs import RETENTION_CHECK
 from ..actors.quorum.raft import Raft, RaftConfig, Voter
-from ..storage.memory_disk import MemoryDisk
-from ..storage.settings import LogSettings
+from ..storage.disk.memory import MemoryDisk
+from ..storage.log.settings import LogSettings
 from .swarm import Shape
 from .world import Boot, World
 

@@ -22,8 +22,8 @@ import msgspec
 
 from ..actors.broker.broker import Broker
 from ..actors.kernel import Address, Event
-from ..storage.memory_disk import Killed, MemoryDisk
-from ..storage.memory_disk_tree import DiskSnapshot
+from ..storage.disk.memory import Killed, MemoryDisk
+from ..storage.disk.memory_tree import DiskSnapshot
 from .fault import Fault, When
 from .fault_budget import Budget
 from .moves import MOVES

@@ -18,7 +18,7 @@ from typing import ClassVar, NamedTuple, NoReturn
 
 from ..actors.kernel import Address, Event, Message
 from ..actors.messages import Envelope
-from ..storage.memory_disk import MemoryDisk
+from ..storage.disk.memory import MemoryDisk
 from .world import Host, World
 
 

@@ -25,7 +25,7 @@ from functools import partial
 
 import msgspec
 
-from ..storage.memory_disk import Killed
+from ..storage.disk.memory import Killed
 from . import beyond_budget as beyond
 from .analysis import analyse
 from .beyond_budget import BeyondChecker

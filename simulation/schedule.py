@@ -23,7 +23,7 @@ from typing import Any, Literal, Union
 
 import msgspec
 
-from ..storage.user_text import read_user_file
+from ..client.user_text import read_user_file
 from .fault import Fault
 from .moves import FAULTS
 from .registry import commands

@@ -15,9 +15,9 @@ from ..actors.messages import Partition, TopicId
 from ..actors.metadata.internal_topics import partition_of
 from ..actors.quorum.state import QuorumState
 from ..actors.quorum.state import read as read_quorum_state
-from ..storage.leader_epochs import LeaderEpochCache
-from ..storage.memory_disk import MemoryDisk
-from ..storage.memory_disk_tree import Directory, File
+from ..storage.disk.memory import MemoryDisk
+from ..storage.disk.memory_tree import Directory, File
+from ..storage.log.leader_epochs import LeaderEpochCache
 from .log_mirror import LogView
 from .world import Host, World
 

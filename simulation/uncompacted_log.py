@@ -14,7 +14,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterator
 
-from ..storage.records import BatchHeader
+from ..storage.records.batch import BatchHeader
 from .log_mirror import Line, LogView
 
 

@@ -41,7 +41,7 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 
 from ..actors.kernel import Actor
-from ..storage.memory_disk import MemoryDisk
+from ..storage.disk.memory import MemoryDisk
 from .fault import said
 from .history import Op
 from .world import Boot, Micros, World

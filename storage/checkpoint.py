@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from .disk import Disk, DiskReader, Generation
+from .disk.interface import Disk, DiskReader, Generation
 
 RECOVERY_POINTS = "recovery-point-offset-checkpoint"
 HIGH_WATERMARKS = "replication-offset-checkpoint"

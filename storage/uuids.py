@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 
-from .disk import Buffer
+from .disk.interface import Buffer
 
 
 def format_uuid(raw: Buffer) -> str:

@@ -22,13 +22,11 @@ import msgspec
 from crc32c import crc32c
 
 from .checkpoint import HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, ForeignDirectory, read_identity, read_offsets
-from .disk import DiskReader
-from .keys import body_of, spans
-from .leader_epochs import LeaderEpochCache
-from .producer_state import ProducerStates
-from .records import BatchHeader, InvalidBatch, parse_header
-from .recovery import COMPACTION, EPOCH_CHECKPOINT, METADATA, NAMED, read_purged, read_start
-from .segment import (
+from .disk.interface import DiskReader
+from .log.leader_epochs import LeaderEpochCache
+from .log.producer_state import ProducerStates
+from .log.recovery import COMPACTION, EPOCH_CHECKPOINT, METADATA, NAMED, read_purged, read_start
+from .log.segment import (
     FORMAT_1_SNAPSHOT_SUFFIX,
     SNAPSHOT_SUFFIX,
     BadBatch,
@@ -37,6 +35,8 @@ from .segment import (
     timeindex_path,
     walk,
 )
+from .records.batch import BatchHeader, InvalidBatch, parse_header
+from .records.keys import body_of, spans
 
 _DIRECTORY = re.compile(r"(?P<topic>[A-Za-z0-9._-]+)-(?P<partition>\d+)/")
 

@@ -4,12 +4,12 @@ import warnings
 from collections.abc import Mapping
 from typing import Self
 
-from ..client.signatures import checked
+from ..client.internals.signatures import checked
 from ..cluster.cluster import Cluster
-from ..cluster.config import local
-from ..cluster.config_overrides import VARIABLES, with_kafka_ports, with_variables
-from ..cluster.data_directories import ClusterRefused
-from ..cluster.links import LOOPBACK
+from ..cluster.config.link_ports import LOOPBACK
+from ..cluster.config.loading import local
+from ..cluster.config.overrides import VARIABLES, with_kafka_ports, with_variables
+from ..cluster.directory.layout import ClusterRefused
 from ..transport.endpoints import host_and_port
 
 

@@ -16,11 +16,11 @@ from ..client import Admin
 from ..client.arguments import as_whole
 from ..client.errors import UnknownTopic
 from ..cluster.cluster import Cluster
-from ..cluster.config import MAX_BROKERS, local
-from ..cluster.config_overrides import for_chaos
-from ..cluster.data_directories import FormattedCluster
-from ..cluster.discovery import existing
-from ..cluster.event_file import Tails
+from ..cluster.config.loading import MAX_BROKERS, local
+from ..cluster.config.overrides import for_chaos
+from ..cluster.directory.discovery import existing
+from ..cluster.directory.event_file import Tails
+from ..cluster.directory.layout import FormattedCluster
 from ..cluster.event_summary import summarize
 from .topics import create_on_all_replicas, unique_name
 

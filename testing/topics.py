@@ -10,7 +10,7 @@ from ..client import Admin
 from ..client.arguments import ConfigValue
 from ..client.errors import UnknownTopic
 from ..cluster.cluster import Cluster
-from ..cluster.readiness import wait_until
+from ..cluster.launch.readiness import wait_until
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
-from barnabas.cluster.settings import BrokerSettings
+from barnabas.cluster.config.settings import BrokerSettings
 from barnabas.transport.kafka.limits import Limits
 from support.limits import at_limit
 
@@ -56,7 +56,7 @@ def test_every_limit_that_users_are_told_is_in_the_table():
     told = {limit for limit in LIMITS if is_told(*limit)}
     assert ("storage/limits.py", "MAX_BATCH") in told
     for path, kind in (
-        ("cluster/settings.py", BrokerSettings),
+        ("cluster/config/settings.py", BrokerSettings),
         ("actors/groups/settings.py", GroupCoordinatorSettings),
     ):
         told |= {(path, f"{kind.__name__}.{field}") for field in kind.__struct_fields__ if "max" in field.split("_")}

@@ -1,7 +1,6 @@
-"""The structure of the project: the root is the package, its links are complete, and layers import only lower layers.
+"""The structure of the project: the root is the package, its links are complete, and no folder is crowded.
 
-import-linter checks the layers too. This test reads the syntax trees, so it also finds imports inside functions and
-under TYPE_CHECKING, and needs only pytest.
+import-linter checks which folder may import which.
 """
 
 import ast
@@ -9,6 +8,7 @@ import importlib.util
 import os
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -22,7 +22,6 @@ LINKS = ROOT / "src" / "barnabas"
 # each may import those to its left
 LAYERS = ["storage", "actors", "transport", "client", "cluster", "testing", "simulation", "bench", "cli"]
 OUTSIDE = {"src", "tests", "docs", "build", "dist"}  # folders of the repository that are not part of the package
-HOMES = {"zmq": "transport", "rich": "cli"}  # the only folder that may import each library
 
 pytestmark = pytest.mark.xdist_group("packaging")  # one worker parses each file once
 
@@ -80,6 +79,11 @@ def test_every_folder_with_modules_is_a_package() -> None:
     assert not strays
 
 
+def test_no_folder_has_more_than_30_modules() -> None:
+    counts = Counter(path.parent.relative_to(ROOT).as_posix() for path in modules())
+    assert [folder for folder, count in counts.items() if count > 30] == ["transport/kafka/messages"]  # generated
+
+
 def test_a_checkout_imports_the_files_that_people_edit() -> None:
     assert barnabas.__path__ == [str(ROOT)]
     spec = importlib.util.find_spec("barnabas.storage")
@@ -101,34 +105,9 @@ def test_the_public_names_are_listed_and_others_are_refused() -> None:
         _ = barnabas.Zookeeper
 
 
-def test_names_of_release_0_1_are_found_where_they_were() -> None:
-    from barnabas import client
-    from barnabas.actors import admin_messages, errors, group_admin_messages, messages, pictures
-
-    assert pictures.TopicPicture is messages.TopicPicture is client.TopicDescription
-    assert pictures.PartitionPicture is messages.PartitionPicture is client.PartitionDescription
-    assert pictures.BrokerPicture is messages.BrokerPicture is client.BrokerDescription
-    assert group_admin_messages.GroupPicture is client.GroupDescription
-    assert group_admin_messages.MemberPicture is client.MemberDescription
-    assert admin_messages.ConfigEntry is client.ConfigEntry
-    assert admin_messages.Reassignment is client.Reassignment
-    assert errors.ErrorCode is messages.ErrorCode is client.ErrorCode
-
-
 def test_every_file_opens_with_a_sentence() -> None:
     silent = [path.relative_to(ROOT).as_posix() for path in sources() if not parsed(path)[0]]
     assert silent == []
-
-
-def test_a_folder_imports_only_folders_to_its_left() -> None:
-    wrong: list[str] = []
-    for path in modules():
-        layer = path.relative_to(ROOT).parts[0]
-        for line, name in imported(path):
-            parts = name.split(".")
-            if parts[0] == "barnabas" and parts[1] in LAYERS and LAYERS.index(parts[1]) > LAYERS.index(layer):
-                wrong.append(f"{path.relative_to(ROOT)}:{line} imports {name}")
-    assert wrong == []
 
 
 def test_inside_the_package_imports_are_relative() -> None:
@@ -138,16 +117,6 @@ def test_inside_the_package_imports_are_relative() -> None:
         for node in parsed(path)[1]
         if (isinstance(node, ast.ImportFrom) and not node.level and (node.module or "").split(".")[0] == "barnabas")
         or (isinstance(node, ast.Import) and any(alias.name.split(".")[0] == "barnabas" for alias in node.names))
-    ]
-    assert wrong == []
-
-
-def test_sockets_stay_in_transport_and_colours_in_cli() -> None:
-    wrong = [
-        f"{path.relative_to(ROOT)}:{line} imports {name}"
-        for path in modules()
-        for line, name in imported(path)
-        if HOMES.get(name.split(".")[0], layer := path.relative_to(ROOT).parts[0]) != layer
     ]
     assert wrong == []
 

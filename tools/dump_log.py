@@ -15,9 +15,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from barnabas.storage.files import FileReader
-from barnabas.storage.records import decode_batch, iter_headers
-from barnabas.storage.segment import segments_in
+from barnabas.storage.disk.files import FileReader
+from barnabas.storage.log.segment import segments_in
+from barnabas.storage.records.batch import decode_batch, iter_headers
 
 _RECORD = re.compile(r"^\| offset: (\d+) ", re.MULTILINE)
 _BAD = re.compile(r"isvalid: false|[Mm]ismatch|not monotonic|Exception|Found invalid|corrupt", re.IGNORECASE)

@@ -437,7 +437,7 @@ def entities(root: Entity) -> list[Entity]:
 
 
 def files() -> dict[Path, str]:
-    """Return the expected files of the folder, without its `__init__.py`."""
+    """Return the expected files of the folder, without its `link_ports.py`."""
     return {FOLDER / f"{api.module}.py": Module(api).text() for api in APIS.values()}
 
 

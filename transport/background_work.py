@@ -13,8 +13,8 @@ from functools import partial
 from queue import SimpleQueue
 from threading import Thread
 
-from ..storage.disk import DiskReader, Flushable, FlushTask, Generation, JobId, StorageError
-from ..storage.jobs import Job
+from ..storage.disk.interface import DiskReader, Flushable, FlushTask, Generation, JobId, StorageError
+from ..storage.disk.jobs import Job
 
 JOB_THREADS = 2
 
@@ -51,7 +51,7 @@ class BackgroundWork:
 
     def submit(self, job_id: JobId, job: Job) -> None:
         """Run a job in a thread. `job_done` is called at its end."""
-        from ..storage.real_disk import RealDisk  # clients have no jobs and no files, and start sooner without it
+        from ..storage.disk.real import RealDisk  # clients have no jobs and no files, and start sooner without it
 
         if isinstance(self._disk, RealDisk):
             ran = self._workers.submit(job.run, self._disk.reader())

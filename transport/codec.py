@@ -19,7 +19,7 @@ import msgspec
 from ..actors import messages
 from ..actors.kernel import Message, Payload
 from ..actors.messages import VERSION, Envelope
-from ..storage.disk import Buffer
+from ..storage.disk.interface import Buffer
 
 MAX_HEADER = 16 << 20
 """The largest envelope in bytes, without payloads in separate frames. It must hold the offsets of the largest group.

@@ -45,12 +45,12 @@ from typing import NamedTuple, Protocol, cast
 from ..actors.kernel import Address, Event, Incarnation, Message, Millis
 from ..actors.messages import Envelope
 from ..actors.node import Node
-from ..storage.disk import Flushable, Generation, JobId, StorageError
+from ..storage.disk.interface import Flushable, Generation, JobId, StorageError
 from .background_work import BackgroundWork
 from .clock import monotonic_ns, now_and_wall
 from .codec import AnotherVersion
-from .send_budget import Counters
-from .zeromq import Sockets
+from .zmq_sockets.send_budget import Counters
+from .zmq_sockets.sockets import Sockets
 
 TURN_MESSAGES = 64
 TURN_SECONDS = 0.005

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..storage.disk import Buffer
+from ..storage.disk.interface import Buffer
 
 _GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(52, b"\0")
 _READY = b"\x05READY\x0bSocket-Type\0\0\0\x06ROUTER"

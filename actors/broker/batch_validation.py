@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import islice
 
-from ...storage.keys import body_of, spans
-from ...storage.record_scan import scan_records
-from ...storage.records import BatchHeader, long_varint, set_max_timestamp
+from ...storage.records.batch import BatchHeader, long_varint, set_max_timestamp
+from ...storage.records.keys import body_of, spans
+from ...storage.records.scan import scan_records
 from ..errors import ErrorCode
 from ..metadata.topic_configs import RecordRules
 

@@ -9,7 +9,7 @@ an older copy and proves nothing about its logs.
 
 from __future__ import annotations
 
-from ...storage.disk import Disk, Generation
+from ...storage.disk.interface import Disk, Generation
 
 PATH = "life"
 

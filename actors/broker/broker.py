@@ -28,11 +28,11 @@ from typing import Final
 import msgspec
 
 from ...storage.checkpoint import read_clean_shutdown, remove_clean_shutdown
-from ...storage.disk import Generation, StorageError
+from ...storage.disk.interface import Generation, StorageError
 from ...storage.forwarding import forwarded
-from ...storage.log import CorruptLog
-from .. import broker_events as events
+from ...storage.log.log import CorruptLog
 from ..errors import ErrorCode
+from ..events import broker as events
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
 from ..messages import (
     Consume,

@@ -13,7 +13,7 @@ Only a replica in the ISR is compacted. After a start, its high watermark comes 
 flushes may keep this checkpoint and lose an earlier truncation. Records that were never committed would then replace
 committed values. A broker leaves the ISR when it starts, and joins again only with a log that matches its leader's.
 
-Background jobs do the work in slices (`storage/log_compaction`). While the broker serves clients, the cleaner pauses
+Background jobs do the work in slices (`storage/compaction/`). While the broker serves clients, the cleaner pauses
 after each slice, three times as long as the slice took. So it uses at most a quarter of a thread, and less on a busy
 machine, where slices take longer. If no client request has arrived since the previous slice, the cleaner continues
 almost at once. `tombstones` explains when a tombstone may be removed.
@@ -24,10 +24,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ...storage.compaction_jobs import Cleaned, CleanSegment, MapKeys, Mapped, Replayed, ReplayProducers
-from ...storage.log import CorruptLog, Log
-from ...storage.log_compaction import CleaningJob, CompactionPlan, CompactionStage, LogCompaction
-from .. import broker_events as events
+from ...storage.compaction.compaction import CleaningJob, CompactionPlan, CompactionStage, LogCompaction
+from ...storage.compaction.jobs import Cleaned, CleanSegment, MapKeys, Mapped, Replayed, ReplayProducers
+from ...storage.log.log import CorruptLog, Log
+from ..events import broker as events
 from ..kernel import Context, JobDone, Millis, PeriodicTimer
 from ..messages import Partition
 from ..metadata.broker_configs import DEDUPE_BUFFER

@@ -19,8 +19,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ...storage.checkpoint import CleanShutdown, write_clean_shutdown
-from ...storage.disk import Generation
-from ...storage.log import Log
+from ...storage.disk.interface import Generation
+from ...storage.log.log import Log
 from ..kernel import Context, Timer
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from .lifecycle import BrokerLifecycle

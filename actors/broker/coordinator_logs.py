@@ -1,6 +1,6 @@
 """Connects a broker with the coordinators in its node, which store their state in the broker's logs.
 
-The coordinator's side is `coordinator_runtime`. The broker tells a coordinator when it starts and stops leading a
+The coordinator's side is `runtime`. The broker tells a coordinator when it starts and stops leading a
 partition of the coordinator's topic, when the high watermark of the partition moves, when the broker's lease is
 renewed, and when topics change.
 
@@ -16,8 +16,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ...storage.disk import DiskFull
-from ...storage.records import InvalidBatch, check_incoming
+from ...storage.disk.interface import DiskFull
+from ...storage.records.batch import InvalidBatch, check_incoming
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, address, node_of
 from ..messages import Partition, TopicId, TopicName

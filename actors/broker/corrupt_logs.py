@@ -17,8 +17,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from .. import broker_events as events
 from ..errors import ErrorCode
+from ..events import broker as events
 from ..kernel import Context, address
 from ..messages import ReportDamage
 from ..metadata.follower import MetadataFollower

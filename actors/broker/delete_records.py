@@ -19,9 +19,9 @@ from collections.abc import Callable
 
 import msgspec
 
-from ...storage.disk import DiskFull
-from .. import broker_events as events
+from ...storage.disk.interface import DiskFull
 from ..errors import ErrorCode
+from ..events import broker as events
 from ..kernel import Address, Context, Timer
 from ..messages import DeletedPartition, DeletePartition, DeleteRecords, Partition, RecordsDeleted
 from ..metadata.follower import MetadataFollower

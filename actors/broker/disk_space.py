@@ -6,7 +6,7 @@ room again.
 
 from __future__ import annotations
 
-from .. import broker_events as events
+from ..events import broker as events
 from ..kernel import Context
 from .writes import FULL, room_for_records
 

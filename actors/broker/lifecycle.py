@@ -17,7 +17,7 @@ from collections import OrderedDict
 from collections.abc import Mapping
 from typing import Literal
 
-from ...storage.disk import Generation
+from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Context, Millis, PeriodicTimer, Timer, address, idle_interval_ms
 from ..messages import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from random import Random
 
-from ...storage.disk import MAX_FILE_NAME
+from ...storage.disk.interface import MAX_FILE_NAME
 
 PartitionKey = tuple[str, int]
 

@@ -22,8 +22,8 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from ...storage.disk import DiskFull, Generation, OutOfDescriptors, StorageError
-from .. import broker_events as events
+from ...storage.disk.interface import DiskFull, Generation, OutOfDescriptors, StorageError
+from ..events import broker as events
 from ..kernel import Context, address
 from ..messages import AlterReplicaState, Partition
 from ..metadata.follower import MetadataFollower

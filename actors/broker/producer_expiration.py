@@ -1,8 +1,8 @@
 """Removes the state of producers that have not written for a long time. Without this, the state would only grow,
 because each program that writes has its own producer id.
 
-Every replica does this independently, by its own clock. `storage/producer_state.py` explains what happens when such a
-producer writes again.
+Every replica does this independently, by its own clock. `storage/log/producer_state.py` explains what happens when such
+a producer writes again.
 """
 
 from __future__ import annotations

@@ -18,8 +18,8 @@ from collections.abc import Iterable
 
 import msgspec
 
-from ...storage.log import Log, OffsetNotInLog
-from ...storage.stored_records import StoredRecords
+from ...storage.log.log import Log, OffsetNotInLog
+from ...storage.log.stored_records import StoredRecords
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Payload, Timer
 from ..messages import (

@@ -12,8 +12,8 @@ from collections.abc import Hashable
 from contextlib import suppress
 from typing import Generic, TypeVar
 
-from ...storage.disk import Buffer
-from ...storage.records import MAX_SEQUENCE, BatchHeader, InvalidBatch, parse_header
+from ...storage.disk.interface import Buffer
+from ...storage.records.batch import MAX_SEQUENCE, BatchHeader, InvalidBatch, parse_header
 from ..kernel import Millis
 
 REMEMBERED_MS = 120_000  # Kafka's delivery.timeout.ms, for which clients repeat a batch

@@ -25,12 +25,12 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ...storage.checkpoint import CLEANED, HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, read_offsets, write_offsets
-from ...storage.disk import Disk, DiskFull, Generation, StorageError
-from ...storage.log import Log
-from ...storage.recovery import METADATA, Recovered, RecoverLog, topic_id_in
-from ...storage.settings import LogSettings
+from ...storage.disk.interface import Disk, DiskFull, Generation, StorageError
+from ...storage.log.log import Log
+from ...storage.log.recovery import METADATA, Recovered, RecoverLog, topic_id_in
+from ...storage.log.settings import LogSettings
 from ...storage.uuids import parse_uuid
-from .. import broker_events as events
+from ..events import broker as events
 from ..kernel import Context, JobDone, Millis
 from ..messages import Partition, RecoveredReplica, TopicId
 from ..metadata.image import MetadataImage

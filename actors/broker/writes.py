@@ -14,10 +14,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from ...storage.disk import Buffer, Disk, DiskFull
-from ...storage.log import Log
-from ...storage.producer_state import SequenceCheck, SequenceVerdict
-from ...storage.records import BatchHeader, InvalidBatch, check_incoming
+from ...storage.disk.interface import Buffer, Disk, DiskFull
+from ...storage.log.log import Log
+from ...storage.log.producer_state import SequenceCheck, SequenceVerdict
+from ...storage.records.batch import BatchHeader, InvalidBatch, check_incoming
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Timer
 from ..messages import Partition, Produce, ProduceBatch, Produced, ProducedBatch

@@ -15,8 +15,8 @@ from collections import deque
 from collections.abc import Sequence
 from itertools import accumulate
 
-from ...storage.plain_records import PlainEncoder
-from ...storage.records import NO_COMPRESSION, encode_batch, encode_plain_batch
+from ...storage.records.batch import NO_COMPRESSION, encode_batch, encode_plain_batch
+from ...storage.records.plain import PlainEncoder
 from ..kernel import Millis
 from ..messages import Partition
 from .commands import Failure

@@ -17,7 +17,7 @@ from ..messages.groups import GroupRequest
 from .record_columns import RecordColumns
 
 if TYPE_CHECKING:
-    from ...storage.records import RawRecord
+    from ...storage.records.batch import RawRecord
 
 
 class Why(Enum):

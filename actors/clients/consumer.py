@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ...storage.records import InvalidBatch, check_crc, iter_headers
+from ...storage.records.batch import InvalidBatch, check_crc, iter_headers
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Timer, node_of
 from ..messages import (

@@ -7,8 +7,8 @@ from typing import Protocol
 
 import msgspec
 
-from ...storage.disk import Buffer
-from ...storage.records import Record, decode_batch
+from ...storage.disk.interface import Buffer
+from ...storage.records.batch import Record, decode_batch
 from .commands import Failure
 from .offset_queries import OffsetQueryCallbacks
 

@@ -15,7 +15,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from ...storage.records import RawRecord
+    from ...storage.records.batch import RawRecord
 
 
 RECORD_OVERHEAD = 24  # an upper bound for lengths and deltas, for records below 1 MiB

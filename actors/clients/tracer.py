@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from ...storage.records import Record, encode_batch, iter_headers
+from ...storage.records.batch import Record, encode_batch, iter_headers
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Payload, Timer, address
 from ..messages import (

@@ -19,9 +19,9 @@ caught.
 
 from __future__ import annotations
 
-from ...storage.disk import Generation
+from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
-from ..events import ControllerElected, ControllerResigned
+from ..events.controller import ControllerElected, ControllerResigned
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer, idle_interval_ms
 from ..messages import (
     AlterPartition,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from ..admin_events import (
+from ..events.admin import (
     BrokerDrainingEvent,
     BrokerRemovedEvent,
     BrokerStaysEvent,
@@ -21,7 +21,7 @@ from ..admin_events import (
     TopicRefused,
     UncleanElection,
 )
-from ..events import (
+from ..events.controller import (
     BrokerFencedEvent,
     BrokerRegisteredEvent,
     BrokerStoppingEvent,

@@ -18,8 +18,13 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from ...storage.disk import DiskFull, DiskReader, Generation, StorageError
-from ..events import MetadataLogTrimmed, MetadataSnapshotLoaded, MetadataSnapshotSkipped, MetadataSnapshotWritten
+from ...storage.disk.interface import DiskFull, DiskReader, Generation, StorageError
+from ..events.controller import (
+    MetadataLogTrimmed,
+    MetadataSnapshotLoaded,
+    MetadataSnapshotSkipped,
+    MetadataSnapshotWritten,
+)
 from ..kernel import Address, Context, Timer, address
 from ..messages import FetchMetadata, MetadataRange, MetadataSnapshot
 from ..metadata.image import MetadataImage, load_latest

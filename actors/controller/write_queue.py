@@ -17,7 +17,7 @@ from collections import deque
 from collections.abc import Callable, Hashable, Mapping
 from typing import NamedTuple, Protocol
 
-from ...storage.disk import Generation
+from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Address, Context, JobDone, Message, Millis, Timer
 from ..messages import (

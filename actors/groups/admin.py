@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..errors import ErrorCode
-from ..group_events import GroupDeletedEvent
+from ..events.groups import GroupDeletedEvent
 from ..kernel import Address
 from ..messages import DeleteGroup, DescribeGroup, GroupDeleted, GroupDescribed
 from ..messages.group_admin import CLASSIC, CONSUMER, GroupDescription, GroupListing, MemberDescription

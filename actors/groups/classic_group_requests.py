@@ -21,8 +21,9 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from ..coordinator.deadlines import Deadlines
 from ..errors import ErrorCode
-from ..group_events import GroupAssigned, MemberGone, MemberJoined
+from ..events.groups import GroupAssigned, MemberGone, MemberJoined
 from ..kernel import Address, Context, Event, Millis, node_of
 from ..messages import (
     ClassicHeartbeat,
@@ -51,7 +52,6 @@ from .classic_checks import (
 )
 from .classic_group import ClassicGroup, ClassicState, JoinRequest, LiveMember
 from .coordinator_result import CoordinatorResult, CoordinatorShard, refusal
-from .deadlines import Deadlines
 from .member_sessions import MemberSessions, Place
 from .records import ClassicKey, Entry
 from .settings import GroupCoordinatorSettings

@@ -36,10 +36,10 @@ from ..messages.groups import AT_LEADER, JOINING, LEAVING_FOR_A_WHILE, UNIFORM, 
 from .assignors import ASSIGNORS, Applicant, Shares, plan_problem, uniform
 from .coordinator_result import MAX_MEMBER_BYTES, GroupRequestRefused
 from .overlay import Overlay
+from .patterns.matching import pattern_problem
 from .reconciliation import reconcile
 from .records import Entry, GroupKey, GroupValue, Member, MemberKey, MemberState, grouped, partitions_of
 from .state import ConsumerGroup, Group
-from .topic_patterns import pattern_problem
 from .topics import Topics
 
 REBALANCE_MS = 60_000

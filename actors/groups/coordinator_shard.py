@@ -3,7 +3,7 @@ requests.
 
 Requests are handled one after the other. While a decision is being appended, the next request waits; this is short,
 since the broker in the same node answers in the same turn. So each decision is based on all earlier ones.
-`coordinator_runtime` explains when answers are sent, and why no decision must be undone.
+`runtime` explains when answers are sent, and why no decision must be undone.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from ..coordinator.deadlines import Deadlines
+from ..coordinator.runtime import CoordinatorRuntime, DeferredReply
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Event, Millis
 from ..messages import (
@@ -37,8 +39,6 @@ from .classic_checks import check_commit
 from .classic_group_requests import ClassicGroupRequests
 from .consumer_group_heartbeats import ConsumerGroupHeartbeats
 from .coordinator_result import CoordinatorResult, GroupRequestRefused, check_name, no_longer, refusal
-from .coordinator_runtime import CoordinatorRuntime, DeferredReply
-from .deadlines import Deadlines
 from .member_sessions import Place
 from .offset_expiry import OffsetExpiry
 from .offsets import Order, check_committer, commit, delete, fetch, of_topics

@@ -19,8 +19,9 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Collection, Iterable
 
+from ..coordinator.runtime import LoadTimer
 from ..errors import ErrorCode
-from ..group_events import CoordinatorFailed, CoordinatorLeft, CoordinatorLoaded
+from ..events.groups import CoordinatorFailed, CoordinatorLeft, CoordinatorLoaded
 from ..kernel import Actor, Address, Context, Message, Millis, Timer, node_of
 from ..messages import Consumed, GroupsListed, ListGroups, Partition
 from ..messages.coordinator_logs import Committed, LeaseRenewed, RecordsAppended, TermBegan, TermEnded, TopicsMoved
@@ -29,7 +30,6 @@ from ..messages.groups import GroupRequest
 from ..metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ..time_keeper import TimeChange
 from .coordinator_result import refusal
-from .coordinator_runtime import LoadTimer
 from .coordinator_shard import UNLEASED, GroupCoordinatorShard
 from .member_sessions import Place
 from .records import UnreadableGroupRecord

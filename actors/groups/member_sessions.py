@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from ..coordinator.deadlines import Deadlines
 from ..kernel import Address, Millis, node_of
-from .deadlines import Deadlines
 
 Place = tuple[str, str]
 """A group and one of its members."""

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from functools import partial
 
-from ..group_events import GroupDeletedEvent, OffsetsExpired
+from ..coordinator.deadlines import Deadlines
+from ..events.groups import GroupDeletedEvent, OffsetsExpired
 from ..kernel import Context, Millis
 from .coordinator_result import CoordinatorResult, CoordinatorShard
-from .deadlines import Deadlines
 from .records import Entry, OffsetKey
 from .settings import GroupCoordinatorSettings
 from .state import Group

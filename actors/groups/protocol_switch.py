@@ -12,7 +12,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from ..errors import ErrorCode
-from ..group_events import GroupConverted
+from ..events.groups import GroupConverted
 from ..kernel import Address, Context
 from ..messages import ClassicHeartbeat, GroupHeartbeat
 from ..messages.group_admin import CLASSIC, CONSUMER

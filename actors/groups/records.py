@@ -16,7 +16,7 @@ from typing import NamedTuple, assert_never
 
 import msgspec
 
-from ...storage.records import Record, decode_batch, encode_batch, iter_headers
+from ...storage.records.batch import Record, decode_batch, encode_batch, iter_headers
 from ..messages.classic_groups import JoinProtocol
 from ..messages.envelope import Partition, TopicId
 from ..messages.groups import TopicPartitions

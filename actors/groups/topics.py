@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from ..messages.coordinator_logs import TopicsMoved
 from ..messages.envelope import Partition, TopicId, TopicName
-from .topic_patterns import PatternMatcher
+from .patterns.matching import PatternMatcher
 
 
 class Topics:

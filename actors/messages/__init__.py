@@ -23,6 +23,7 @@ from .admin import DrainBroker as DrainBroker
 from .admin import ElectLeaders as ElectLeaders
 from .admin import ListReassignments as ListReassignments
 from .admin import LogDescription as LogDescription
+from .admin import LogDescription as LogPicture  # noqa: F401 - its name in release 0.1.0
 from .admin import LogsDescribed as LogsDescribed
 from .admin import PartitionsDone as PartitionsDone
 from .admin import Reassign as Reassign

@@ -4,7 +4,7 @@ These messages are used only between the actors and the listeners of one process
 and the codec refuses them when they come from outside.
 """
 
-from ...storage.stored_records import StoredRecords
+from ...storage.log.stored_records import StoredRecords
 from ..kernel import Message
 from . import Consume, ConsumedPartition
 

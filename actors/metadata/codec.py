@@ -12,8 +12,8 @@ from operator import or_
 
 import msgspec
 
-from ...storage.disk import Buffer
-from ...storage.records import InvalidBatch, Record, check_crc, decode_batch, encode_batch, iter_headers
+from ...storage.disk.interface import Buffer
+from ...storage.records.batch import InvalidBatch, Record, check_crc, decode_batch, encode_batch, iter_headers
 from .records import (
     LEVEL,
     BrokerDraining,

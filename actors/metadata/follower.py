@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...storage.records import InvalidBatch
+from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Payload, Timer, address, node_of
 from ..messages import SILENCE_MS, FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate, Partition

@@ -18,7 +18,7 @@ from itertools import takewhile
 
 from msgspec.structs import replace
 
-from ...storage.disk import DiskReader
+from ...storage.disk.interface import DiskReader
 from ..kernel import Incarnation
 from ..messages import Partition, TopicId
 from .broker_configs import ALL_BROKERS, DEFINITIONS, topic_defaults

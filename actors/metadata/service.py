@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 
-from ...storage.records import iter_headers
+from ...storage.records.batch import iter_headers
 from ..errors import ErrorCode
 from ..kernel import Payload
 from ..messages import (

@@ -13,7 +13,7 @@ import struct
 import crc32c
 import msgspec
 
-from ...storage.disk import Disk, DiskReader, Generation, StorageError
+from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 from .records import LEVEL, BrokersConfigured, ClusterDefaults, RequestDone
 from .state import BrokerState, PartitionState, TopicState
 

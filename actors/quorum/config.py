@@ -6,7 +6,7 @@ from typing import Literal
 
 import msgspec
 
-from ...storage.settings import LogSettings
+from ...storage.log.settings import LogSettings
 from ..kernel import PeriodicTimer, Timer, idle_interval_ms
 
 Role = Literal["recovering", "unattached", "following", "prospective", "candidate", "leading"]

@@ -14,8 +14,8 @@ from __future__ import annotations
 
 import msgspec
 
-from ...storage.disk import Generation
-from ...storage.log import Log
+from ...storage.disk.interface import Generation
+from ...storage.log.log import Log
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Payload
 from ..messages import METADATA, Fetch, Fetched, FetchedPartition, FetchPartition, SyncedPartition

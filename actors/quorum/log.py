@@ -17,10 +17,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...storage.disk import Disk, Generation
-from ...storage.log import Log, encode_metadata
-from ...storage.recovery import METADATA, Recovered, RecoverLog
-from ...storage.settings import LogSettings
+from ...storage.disk.interface import Disk, Generation
+from ...storage.log.log import Log, encode_metadata
+from ...storage.log.recovery import METADATA, Recovered, RecoverLog
+from ...storage.log.settings import LogSettings
 from ..kernel import Context, JobDone
 from .recovery_point import RecoveryPoint
 from .state import MUST_NOT_VOTE, PATH, LostQuorumState

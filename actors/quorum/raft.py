@@ -31,10 +31,10 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ...storage.disk import Generation
-from ...storage.log import Log
+from ...storage.disk.interface import Generation
+from ...storage.log.log import Log
 from ..errors import ErrorCode
-from ..events import QuorumLeaderElected, QuorumLeaderResigned
+from ..events.controller import QuorumLeaderElected, QuorumLeaderResigned
 from ..kernel import Address, Context, JobDone, Message, Millis, Timer, address
 from ..messages import (
     METADATA,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ...storage.checkpoint import read_offsets, write_offsets
-from ...storage.disk import Disk, DiskFull, DiskReader, Generation
+from ...storage.disk.interface import Disk, DiskFull, DiskReader, Generation
 
 PATH = "metadata/recovery-point-offset-checkpoint"
 _KEY = ("__cluster_metadata", 0)

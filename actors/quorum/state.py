@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 from crc32c import crc32c
 
-from ...storage.disk import Disk, DiskReader, Generation, StorageError
+from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 
 PATH = "metadata/quorum-state"
 LEVEL = 1

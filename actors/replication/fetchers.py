@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...storage.disk import DiskFull
-from ...storage.log import CorruptLog
-from ...storage.producer_state import ProducerStates
-from ...storage.records import InvalidBatch
-from .. import broker_events as events
+from ...storage.disk.interface import DiskFull
+from ...storage.log.log import CorruptLog
+from ...storage.log.producer_state import ProducerStates
+from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
+from ..events import broker as events
 from ..kernel import Address, Context, Millis, address
 from ..messages import Fetched, FetchedPartition, Partition
 from ..metadata.follower import MetadataFollower

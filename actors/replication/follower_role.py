@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...storage.disk import Generation
-from ...storage.log import Log
-from ...storage.producer_state import ProducerStates
+from ...storage.disk.interface import Generation
+from ...storage.log.log import Log
+from ...storage.log.producer_state import ProducerStates
 from ..messages import FetchedPartition, FetchPartition, Partition
 
 

@@ -20,7 +20,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from ...storage.log import Log
+from ...storage.log.log import Log
 from ..errors import ErrorCode
 from ..kernel import Millis
 from ..messages import FetchPartition

@@ -25,8 +25,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ...storage.disk import Generation
-from ...storage.log import Log
+from ...storage.disk.interface import Generation
+from ...storage.log.log import Log
 from ..kernel import Millis
 from ..messages import IsrChange, Partition
 from ..metadata.state import PartitionState

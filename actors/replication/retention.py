@@ -14,7 +14,7 @@ one interval. Expiry by size never waits.
 Every answer to a fetch contains the leader's log start. Followers move their own log start there, but not above their
 own high watermark (`follow`). So all replicas start at the same offset, although their segments differ.
 
-Moving the log start is one small write. The segments are then deleted one by one, after flushes (`storage/trimming`).
+Moving the log start is one small write. The segments are then deleted one by one, after flushes (`log/trimming`).
 After a crash at any step, the log starts at the old or at the new offset.
 """
 
@@ -23,9 +23,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 
-from ...storage.disk import DiskFull
-from ...storage.log import Log
-from .. import broker_events as events
+from ...storage.disk.interface import DiskFull
+from ...storage.log.log import Log
+from ..events import broker as events
 from ..kernel import Context
 from ..messages import Partition
 from ..metadata.broker_configs import RETENTION_CHECK

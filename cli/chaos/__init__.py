@@ -6,12 +6,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..arguments import Commands, Parser, WrongUsage, add_data, add_json, data_of, positive, seconds, whole
-from ..partition_arguments import name, place
+from ..common.arguments import Commands, Parser, WrongUsage, add_data, add_json, data_of, positive, seconds, whole
+from ..common.partition_arguments import name, place
 from . import protocol
 
 if TYPE_CHECKING:
-    from ...cluster.faults import FaultInjector, NodeFault
+    from ...cluster.faults.injector import FaultInjector, NodeFault
     from .verdict import RunVerdict
 
 RUNS = "barnabas-chaos"
@@ -141,7 +141,7 @@ def run_blow(arguments: argparse.Namespace) -> int:
     from random import Random
 
     from ...client import Admin
-    from ...cluster.discovery import find
+    from ...cluster.directory.discovery import find
     from .targets import FaultTarget, parse, resolve
 
     formatted = find(data_of(arguments))
@@ -154,7 +154,7 @@ def run_blow(arguments: argparse.Namespace) -> int:
     with Admin(formatted.bootstrap) as admin:
         nodes = [resolve(target, injector, admin, chance) for target in targets if isinstance(target, FaultTarget)]
     if arguments.verb == "continue":
-        from ...cluster.faults import NodeFault
+        from ...cluster.faults.injector import NodeFault
 
         done = injector.undo(NodeFault("stop", nodes[0]))
         print(done or f"node {nodes[0]} is not running: `barnabas chaos heal` starts it again")
@@ -164,7 +164,7 @@ def run_blow(arguments: argparse.Namespace) -> int:
 
 
 def _made(arguments: argparse.Namespace, nodes: list[int], seed: int) -> "NodeFault":
-    from ...cluster.faults import NodeFault
+    from ...cluster.faults.injector import NodeFault
 
     partition: str = getattr(arguments, "partition", "")
     return NodeFault(
@@ -193,9 +193,9 @@ def _injector(arguments: argparse.Namespace) -> "FaultInjector":
     """Return the injector for the cluster of the data directory. It starts nodes as `barnabas restart` does."""
     import subprocess
 
-    from ...cluster.data_directories import ClusterRefused
-    from ...cluster.discovery import existing
-    from ...cluster.faults import FaultInjector
+    from ...cluster.directory.discovery import existing
+    from ...cluster.directory.layout import ClusterRefused
+    from ...cluster.faults.injector import FaultInjector
     from ..nodes import restart_command
 
     formatted = existing(data_of(arguments))
@@ -214,7 +214,7 @@ def _injector(arguments: argparse.Namespace) -> "FaultInjector":
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from ..output import as_json, table
+    from ..common.output import as_json, table
     from .scenario import load, shipped
 
     scenarios = [load(name) for name in shipped()]
@@ -228,7 +228,7 @@ def run_list(arguments: argparse.Namespace) -> int:
 def run_scenario(arguments: argparse.Namespace) -> int:
     import secrets
 
-    from ..output import as_json
+    from ..common.output import as_json
     from .run import new_directory, run
     from .scenario import load
 
@@ -262,7 +262,7 @@ def _progress(*, quiet: bool) -> "Callable[[str], None]":
 
 
 def _show(verdict: "RunVerdict") -> None:
-    from ..output import table
+    from ..common.output import table
 
     print()
     table(

@@ -16,8 +16,8 @@ import msgspec
 
 from ...client import Admin
 from ...client.errors import BarnabasError
-from ...cluster.data_directories import ClusterRefused
-from ...cluster.faults import FaultInjector, NodeFault
+from ...cluster.directory.layout import ClusterRefused
+from ...cluster.faults.injector import FaultInjector, NodeFault
 from .plan import Planned
 from .scenario import EVERYBODY, TOPIC
 from .targets import FaultTarget, parse, resolve

@@ -4,10 +4,10 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from ..arguments import Commands, Parser, WrongUsage, add_data, add_json, data_of, positive, seconds, whole
+from ..common.arguments import Commands, Parser, WrongUsage, add_data, add_json, data_of, positive, seconds, whole
 
 if TYPE_CHECKING:
-    from ...cluster.protocol_faults import Filters
+    from ...cluster.faults.protocol import Filters
 
 NOTES = 'The cluster needs `faults = "allowed"` in [cluster]. `barnabas chaos heal` removes the faults.'
 API = "Kafka's name of the API, for example Produce"
@@ -77,8 +77,8 @@ def _filters(arguments: argparse.Namespace) -> "Filters":
 
 
 def run_fault(arguments: argparse.Namespace) -> int:
-    from ...cluster.discovery import find
-    from ...cluster.protocol_faults import ProtocolFaults
+    from ...cluster.directory.discovery import find
+    from ...cluster.faults.protocol import ProtocolFaults
 
     faults = ProtocolFaults(find(data_of(arguments)))
     api, when, filters = arguments.api, arguments.when, _filters(arguments)
@@ -97,9 +97,9 @@ def run_fault(arguments: argparse.Namespace) -> int:
 
 
 def run_requests(arguments: argparse.Namespace) -> int:
-    from ...cluster.discovery import existing
-    from ...cluster.protocol_faults import Requests
-    from ..output import as_json, table
+    from ...cluster.directory.discovery import existing
+    from ...cluster.faults.protocol import Requests
+    from ..common.output import as_json, table
 
     try:
         requests = Requests(existing(data_of(arguments)))(arguments.api, **_filters(arguments))

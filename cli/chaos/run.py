@@ -19,11 +19,11 @@ import msgspec
 from ...client import Admin
 from ...client.errors import BarnabasError
 from ...cluster import Cluster
-from ...cluster.data_directories import LOG_FILE, ClusterRefused
-from ...cluster.event_file import RecordedEvent, Tails
-from ...cluster.faults import FaultInjector
-from ...cluster.process_usage import ProcessUsages
-from ...cluster.rotating_log import OLD_LOG_FILES
+from ...cluster.directory.event_file import RecordedEvent, Tails
+from ...cluster.directory.layout import LOG_FILE, ClusterRefused
+from ...cluster.directory.process_usage import ProcessUsages
+from ...cluster.directory.rotating_log import OLD_LOG_FILES
+from ...cluster.faults.injector import FaultInjector
 from ..verify import examine
 from .fault_runner import FaultRunner
 from .members import Members

@@ -17,13 +17,13 @@ import msgspec
 from msgspec import Meta, field
 from msgspec.structs import replace
 
-from ...cluster.config import default_config_path, local
-from ...cluster.config import load as load_cluster
-from ...cluster.data_directories import ClusterRefused
-from ...cluster.faults import INJECTED, LINKS, NodeFault, Verb
-from ...cluster.settings import ClusterConfig
-from ...cluster.shipped_configs import CONFIGS
-from ...cluster.toml_files import ConfigError, convert_toml, parse_toml, read_toml
+from ...cluster.config.loading import default_config_path, local
+from ...cluster.config.loading import load as load_cluster
+from ...cluster.config.settings import ClusterConfig
+from ...cluster.config.shipped import CONFIGS
+from ...cluster.config.toml_files import ConfigError, convert_toml, parse_toml, read_toml
+from ...cluster.directory.layout import ClusterRefused
+from ...cluster.faults.injector import INJECTED, LINKS, NodeFault, Verb
 from .targets import FaultTarget, parse
 
 TOPIC = "chaos"

@@ -21,10 +21,10 @@ from ...actors.messages import Described
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ...client import Admin
 from ...client.errors import BarnabasError
-from ...cluster.data_directories import ClusterRefused
-from ...cluster.faults import FaultInjector
-from ..arguments import WrongUsage
-from ..partition_arguments import place
+from ...cluster.directory.layout import ClusterRefused
+from ...cluster.faults.injector import FaultInjector
+from ..common.arguments import WrongUsage
+from ..common.partition_arguments import place
 
 KINDS = (
     "leader:, follower: or replica:TOPIC/PARTITION, coordinator:GROUP, controller, broker, producer, consumer or random"

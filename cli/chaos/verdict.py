@@ -13,8 +13,8 @@ from itertools import pairwise
 
 import msgspec
 
-from ...cluster.event_file import RecordedEvent
-from ...cluster.process_usage import DEAD, ProcessUsage
+from ...cluster.directory.event_file import RecordedEvent
+from ...cluster.directory.process_usage import DEAD, ProcessUsage
 from ...simulation.analysis import Anomaly, analyse
 from ...simulation.history import Op
 from .fault_runner import InjectedFault

@@ -6,10 +6,10 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..arguments import Commands, WrongUsage, add_cluster, bootstrap_of, data_of, elsewhere
+from ..common.arguments import Commands, WrongUsage, add_cluster, bootstrap_of, data_of, elsewhere
 
 if TYPE_CHECKING:
-    from ...cluster.data_directories import FormattedCluster
+    from ...cluster.directory.layout import FormattedCluster
     from .screen import Screen
 
 SUFFIXES = (".svg", ".txt", ".html")
@@ -74,7 +74,7 @@ def _where(arguments: argparse.Namespace) -> "tuple[str, FormattedCluster | None
     """Return the bootstrap address, and the cluster if it is on this machine. A local cluster need not run: the user
     can start it from the dashboard.
     """
-    from ...cluster.discovery import existing
+    from ...cluster.directory.discovery import existing
 
     if elsewhere(arguments):
         return bootstrap_of(arguments), None

@@ -10,7 +10,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from ...cluster.process_registry import living
+from ...cluster.directory.process_registry import living
 from ..nodes import restart_command
 from .keys import Action
 

@@ -30,9 +30,9 @@ from ...actors.clients.observer import (
 )
 from ...actors.messages import BrokerDescription, Described, Measured, Partition, PartitionDescription, ReplicaMeasure
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
-from ...cluster.event_file import RecordedEvent, decoded
+from ...cluster.directory.event_file import RecordedEvent, decoded
+from ...cluster.directory.process_usage import DEAD, ProcessUsage
 from ...cluster.event_summary import EventSummary, summarize
-from ...cluster.process_usage import DEAD, ProcessUsage
 from ...cluster.workloads.status import WorkloadStatus
 from .groups import GroupView
 from .rates import RateHistory

@@ -16,8 +16,8 @@ from msgspec.structs import replace
 
 from ...actors.clients.observer import Fact, MetricsReported, NodeDied
 from ...client.observer import Observer
-from ...cluster.event_file import Tails
-from ...cluster.process_usage import ProcessUsages
+from ...cluster.directory.event_file import Tails
+from ...cluster.directory.process_usage import ProcessUsages
 from ...cluster.workloads.status import read_statuses
 from ...transport.clock import monotonic_ns
 from .controls import Controls
@@ -29,7 +29,7 @@ from .terminal import Terminal
 from .view import render
 
 if TYPE_CHECKING:
-    from ...cluster.data_directories import FormattedCluster
+    from ...cluster.directory.layout import FormattedCluster
 
 FRAME_MS = 85  # minimum between two screens
 GATHER_MS = 15  # wait this long for further changes before drawing

@@ -21,7 +21,7 @@ from typing import Self
 from rich.color import ColorSystem
 from rich.console import Console
 
-from ...cluster.data_directories import ClusterRefused
+from ...cluster.directory.layout import ClusterRefused
 from .screen import Painter, Screen
 
 ENTER, LEAVE = "\x1b[?1049h\x1b[?25l", "\x1b[0m\x1b[?25h\x1b[?1049l"

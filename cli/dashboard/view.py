@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, TypeVar
 
-from ...cluster.event_file import RecordedEvent
+from ...cluster.directory.event_file import RecordedEvent
 from ...cluster.event_summary import EventSummary
 from .keys import VERBS, ViewState
 from .model import ClusterModel, NodeView

@@ -2,7 +2,7 @@
 
 import argparse
 
-from ..arguments import Commands, WrongUsage, add_json
+from ..common.arguments import Commands, WrongUsage, add_json
 
 
 def register(commands: Commands) -> None:
@@ -51,7 +51,7 @@ def run_learn(arguments: argparse.Namespace) -> int:
                 }
             )
     if arguments.json:
-        from ..output import as_json
+        from ..common.output import as_json
 
         as_json(told)
     failed = [str(lesson["lesson"]) for lesson in told if not lesson["holds"]]
@@ -62,8 +62,8 @@ def run_learn(arguments: argparse.Namespace) -> int:
 
 
 def _list(*, as_json: bool) -> int:
-    from ..output import as_json as print_json
-    from ..output import table
+    from ..common.output import as_json as print_json
+    from ..common.output import table
     from .lessons import LESSONS
 
     if as_json:

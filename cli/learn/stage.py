@@ -17,8 +17,8 @@ from ...actors.messages import TopicDescription
 from ...client import Consumer, ConsumerRecord, Producer
 from ...client.errors import BarnabasError
 from ...cluster import Cluster
-from ...cluster.config import local
-from ...cluster.settings import BrokerSettings
+from ...cluster.config.loading import local
+from ...cluster.config.settings import BrokerSettings
 
 WIDTH = 96
 PATIENCE = 20.0  # seconds for each step of a lesson

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from ...client import Consumer, Producer
-from ...cluster.event_file import RecordedEvent, Tails
+from ...cluster.directory.event_file import RecordedEvent, Tails
 from .stage import PATIENCE, LessonStage, seconds, take, values
 
 

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from ..arguments import Commands, WrongUsage, add_json, positive, seconds, whole
+from ..common.arguments import Commands, WrongUsage, add_json, positive, seconds, whole
 
 if TYPE_CHECKING:
     from ...simulation.report import Report
@@ -116,7 +116,7 @@ def run_simulate(arguments: argparse.Namespace) -> int:
     failed = sum(not report.ok for report in reports)
     if arguments.json:
         from ...simulation.report import summary
-        from ..output import as_json
+        from ..common.output import as_json
 
         as_json(summary(reports))
     elif len(reports) > 1:

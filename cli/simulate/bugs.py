@@ -9,19 +9,19 @@ from pathlib import Path
 from statistics import median
 from typing import TYPE_CHECKING
 
-from ..arguments import WrongUsage
+from ..common.arguments import WrongUsage
 
 if TYPE_CHECKING:
     from concurrent.futures import Future
 
-    from ...simulation.bugs import Hunt, Sweep
+    from ...simulation.historic_bugs.bugs import Hunt, Sweep
 
 
 def run_bugs(arguments: argparse.Namespace) -> int:
     """Search for one bug or all of them. Return 1 if one is not found."""
-    from ...simulation.bug_table import BUGS
-    from ...simulation.bugs import known, named
-    from ..output import as_json, table
+    from ...simulation.historic_bugs.bug_table import BUGS
+    from ...simulation.historic_bugs.bugs import known, named
+    from ..common.output import as_json, table
 
     if arguments.trace or arguments.node or arguments.partition or arguments.shapes != "drawn":
         raise WrongUsage("--bug and --bugs choose their own runs; do not give --trace, --node, --partition or --shapes")
@@ -58,7 +58,7 @@ def run_bugs(arguments: argparse.Namespace) -> int:
 
 def _hunts(names: list[str], arguments: argparse.Namespace) -> "Iterator[Hunt]":
     """Yield the results as bugs are found, and at the end those that were not found."""
-    from ...simulation.bugs import Hunt, hunt, named
+    from ...simulation.historic_bugs.bugs import Hunt, hunt, named
 
     bugs = {name: bug for name in names if (bug := named(name)) is not None}
     if len(bugs) == 1:
@@ -96,7 +96,7 @@ def _sweep(seed: int, names: list[str]) -> "Sweep":
     """Run one seed. Return the result without large unused data, because it is sent between processes."""
     from msgspec.structs import replace
 
-    from ...simulation.bugs import sweep
+    from ...simulation.historic_bugs.bugs import sweep
 
     swept = sweep(seed, names)
     return replace(swept, found={name: replace(report, history=[]) for name, report in swept.found.items()})

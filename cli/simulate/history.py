@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
-from ..arguments import WrongUsage
+from ..common.arguments import WrongUsage
 
 
 def judge_file(path: str, *, as_json: bool) -> int:
     """Check the history in a file. Return 1 if it has anomalies."""
     from ...simulation.analysis import analyse
     from ...simulation.history import read
-    from ..output import as_json as print_json
+    from ..common.output import as_json as print_json
 
     try:
         verdict = analyse(read(Path(path)))

@@ -4,7 +4,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..arguments import WrongUsage
+from ..common.arguments import WrongUsage
 
 if TYPE_CHECKING:
     from ...simulation.report import Report
@@ -23,7 +23,7 @@ def save(report: "Report", directory: str) -> Path:
 
 def play(path: str, ask: "Ask") -> "Report":
     """Run the schedule in a file, with the bugs that it names."""
-    from ...simulation.bugs import injected
+    from ...simulation.historic_bugs.bugs import injected
     from ...simulation.run import Options, replay
     from . import told
 
@@ -36,7 +36,7 @@ def run_shrink(path: str) -> int:
     """Shrink the schedule in a file, and write the result to another file beside it. Return 1 if the schedule does not
     fail.
     """
-    from ...simulation.bugs import injected
+    from ...simulation.historic_bugs.bugs import injected
     from ...simulation.shrink import describe, faults_of, shrink
 
     schedule = _read(path)

@@ -10,7 +10,7 @@ from queue import SimpleQueue
 from ...actors.clients.partitioner import partition_of
 from ...client import Consumer, Producer, SendFuture
 from ...client.errors import BufferFull
-from ..settings import DAY_MS, Workload
+from ..config.settings import DAY_MS, Workload
 from .sequences import HEADER, PartitionCheck, label
 from .status import WorkloadStatus
 

@@ -13,12 +13,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from math import inf
 
+from ...actors.events.workloads import WorkloadAnomalies, WorkloadFinished, WorkloadStarted
 from ...actors.kernel import Event
-from ...actors.workload_events import WorkloadAnomalies, WorkloadFinished, WorkloadStarted
 from ...client import Admin
 from ...client.errors import BarnabasError, TopicExists
-from ..data_directories import FormattedCluster
-from ..settings import NodeConfig, Workload
+from ..config.settings import NodeConfig, Workload
+from ..directory.layout import FormattedCluster
 from .clients import WorkloadConsumer, WorkloadProducer
 from .status import WorkloadStatus, write_status
 

@@ -6,8 +6,8 @@ from typing import Literal
 
 import msgspec
 
-from ..data_directories import FormattedCluster
-from ..process_registry import RUN
+from ..directory.layout import FormattedCluster
+from ..directory.process_registry import RUN
 
 
 class WorkloadStatus(msgspec.Struct):

@@ -31,7 +31,7 @@ from ...actors.messages import (
     Produced,
     ProducedBatch,
 )
-from ...storage.records import iter_headers, parse_header
+from ...storage.records.batch import iter_headers, parse_header
 from ..oracle import Checker
 from ..state_views import LeadingView, leading_of, replicas_of
 from ..world import Host, World

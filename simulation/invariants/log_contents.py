@@ -24,17 +24,17 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 import msgspec
 
-from ...actors.broker_events import LogStartMoved
 from ...actors.errors import ErrorCode
+from ...actors.events.broker import LogStartMoved
 from ...actors.kernel import Address, Event
 from ...actors.messages import Consumed, DeleteRecords, Envelope, Partition, RecordsDeleted
 from ...actors.metadata.image import MetadataImage
-from ...storage.log import CorruptLog, Log
-from ...storage.log_compaction import LogCompaction
-from ...storage.memory_disk import MemoryDisk
-from ...storage.producer_state import ProducerStates
-from ...storage.records import BatchHeader, Record, decode_batch, iter_headers
-from ...storage.recovery import read_start
+from ...storage.compaction.compaction import LogCompaction
+from ...storage.disk.memory import MemoryDisk
+from ...storage.log.log import CorruptLog, Log
+from ...storage.log.producer_state import ProducerStates
+from ...storage.log.recovery import read_start
+from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers
 from ..oracle import Checker
 from ..state_views import DurableReader, ReplicaView, images_of, leading_of, replicas_of
 from ..world import EPOCH_WALL_MS, Host, World

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from ...actors.broker.log_directories import key_of
 from ...storage.checkpoint import LOG_STARTS, RECOVERY_POINTS, read_offsets
-from ...storage.recovery import RecoverLog
+from ...storage.log.recovery import RecoverLog
 from ..oracle import Checker
 from ..state_views import replicas_of
 from ..world import World

@@ -20,9 +20,9 @@ from collections.abc import Mapping
 import msgspec
 
 from ...actors.messages import Partition
-from ...storage.disk import StorageError
-from ...storage.leader_epochs import EpochEntry
-from ...storage.log import CorruptLog
+from ...storage.disk.interface import StorageError
+from ...storage.log.leader_epochs import EpochEntry
+from ...storage.log.log import CorruptLog
 from ..log_mirror import Line, LogMirror, LogView
 from ..oracle import Checker
 from ..state_views import EpochLogView, LeadingView, ReplicaView, broker_epoch_of, images_of, leading_of, replicas_of

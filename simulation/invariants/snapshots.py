@@ -8,7 +8,7 @@ offset, and R5 fails.
 from __future__ import annotations
 
 from ...actors.metadata.snapshot import bases
-from ...storage.memory_disk import MemoryDisk
+from ...storage.disk.memory import MemoryDisk
 from ..oracle import Checker
 from ..state_views import DurableReader, raft_of
 from ..world import Host, World

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from ...actors.broker.log_directories import key_of
 from ...actors.broker.writes import RESERVE_BYTES
 from ...storage.checkpoint import RECOVERY_POINTS, read_offsets
-from ...storage.disk import DiskReader, StorageError
-from ...storage.memory_disk import MemoryDisk
-from ...storage.records import InvalidBatch, iter_headers
+from ...storage.disk.interface import DiskReader, StorageError
+from ...storage.disk.memory import MemoryDisk
+from ...storage.records.batch import InvalidBatch, iter_headers
 from ..fault import Draws, Fault, Micros, move, seconds
 from ..fault_budget import METADATA
 from ..state_views import DurableReader

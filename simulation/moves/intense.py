@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...actors.events import BrokerFencedEvent
+from ...actors.events.controller import BrokerFencedEvent
 from ..fault import Draws, Fault, Micros, When, move
 from .ordered_faults import SESSION_US, _between, _rot, _scene
 from .processes import Crash, PowerLoss

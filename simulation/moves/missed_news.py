@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...actors.broker_events import BecameLeader, Truncated
+from ...actors.events.broker import BecameLeader, Truncated
 from ..fault import Draws, When, move
 from ..network import both_ways
 from .network import Clog, Cut

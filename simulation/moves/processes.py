@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...actors.broker.broker import Stop
-from ...storage.memory_disk import MemoryDisk
+from ...storage.disk.memory import MemoryDisk
 from ..fault import Draws, Fault, Micros, move, seconds
 
 if TYPE_CHECKING:

@@ -19,10 +19,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar
 
-from ...storage.memory_disk import MemoryDisk
-from ...storage.memory_disk_tree import DiskSnapshot
-from ...storage.records import InvalidBatch, iter_headers
-from ...storage.recovery import COMPACTION
+from ...storage.disk.memory import MemoryDisk
+from ...storage.disk.memory_tree import DiskSnapshot
+from ...storage.log.recovery import COMPACTION
+from ...storage.records.batch import InvalidBatch, iter_headers
 from ..fault import Draws, Fault, Micros, move, seconds
 from .disks import below_recovery_point, files
 from .processes import Crash, PowerLoss

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...actors.broker.log_directories import key_of
-from ...storage.memory_disk import Refusable
+from ...storage.disk.memory import Refusable
 from ..fault import Draws, Fault, Micros, move, seconds
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, ClassVar
 
-from ...storage.records import Record
+from ...storage.records.batch import Record
 from ..workload import Command, Settings, Workload
 from ..world import EPOCH_WALL_MS
 from .one_topic import OneTopic, some_producers

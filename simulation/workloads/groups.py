@@ -25,7 +25,7 @@ from ...actors.kernel import Actor, Message
 from ...actors.messages import EARLIEST, TOPIC_LEADERSHIP, CommitOffsets, FetchOffsets, OffsetsFetched, Partition
 from ...actors.messages.groups import Plan
 from ...actors.messages.offsets import NewOffset
-from ...storage.memory_disk import MemoryDisk
+from ...storage.disk.memory import MemoryDisk
 from ..history import NEVER, Op, Outcome
 from ..state_views import coordinator_of
 from ..swarm import Shape

@@ -35,7 +35,7 @@ from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message, Millis
 from ...actors.messages import EARLIEST, LATEST, TOPIC_LEADERSHIP, Described, TopicId
 from ...actors.messages.admin import ElectLeaders
-from ...storage.records import Record
+from ...storage.records.batch import Record
 from ..history import Op, Outcome
 from ..workload import Command, Settings, Workload
 from ..world import Micros

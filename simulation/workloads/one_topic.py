@@ -31,7 +31,7 @@ from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Message, Millis
 from ...actors.messages import EARLIEST, LATEST, TOPIC_LEADERSHIP, Described, TopicId
-from ...storage.records import Record
+from ...storage.records.batch import Record
 from ..invariants.log_contents import LogContentsChecker
 from ..workload import Settings, Workload
 from ..world import Micros

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...actors.clients.commands import Failure, RemoveRecords
 from ...actors.messages import LATEST
-from ...storage.records import Record
+from ...storage.records.batch import Record
 from ..workload import Command, Settings, Workload
 from ..world import EPOCH_WALL_MS
 from .one_topic import OneTopic, some_producers

@@ -22,13 +22,13 @@ from typing import Protocol
 
 import msgspec
 
-from ...actors.broker_events import ReplicaOffline
+from ...actors.events.broker import ReplicaOffline
 from ...actors.kernel import Actor, Address, Event, Incarnation, Message, Millis
 from ...actors.messages import Envelope
 from ...actors.node import Node
-from ...storage.disk import Flushable, FlushTask, JobId, StorageError
-from ...storage.jobs import Job
-from ...storage.memory_disk import Killed
+from ...storage.disk.interface import Flushable, FlushTask, JobId, StorageError
+from ...storage.disk.jobs import Job
+from ...storage.disk.memory import Killed
 from ...transport.codec import Codec
 from .connections import Connections, Network, Perfect, SimulatedConnection
 from .host import EPOCH_WALL_MS, Boot, Clock, Host, Micros

@@ -14,7 +14,7 @@ import msgspec
 
 from ...actors.kernel import Actor, Incarnation, Millis
 from ...actors.node import Node
-from ...storage.disk import Flushable, FlushTask
+from ...storage.disk.interface import Flushable, FlushTask
 
 Micros = int
 

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from barnabas.actors.controlled_time import ControlledTime
-from barnabas.actors.events import BrokerFencedEvent
+from barnabas.actors.events.controller import BrokerFencedEvent
 from barnabas.actors.time_keeper import TimeChange
 from support.cluster_world import MS, NODES, Cluster, lost
 

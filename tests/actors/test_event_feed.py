@@ -10,7 +10,7 @@ from barnabas.actors.event_feed import AT_ONCE, MAX_WAITING, REMEMBERED, EventFe
 from barnabas.actors.kernel import Incarnation, Millis
 from barnabas.actors.messages import VERSION, Envelope, EventsFetched, FetchEvents
 from barnabas.actors.node import Node
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
 
 LIFE = Incarnation(11)
 

@@ -9,8 +9,8 @@ from random import Random
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Millis, PeriodicTimer, Timer
 from barnabas.actors.messages import VERSION, Envelope, GiveProducerId, PeerGone, Reborn
 from barnabas.actors.node import Effects, Node
-from barnabas.storage.disk import DiskReader, Generation, flush_now
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.interface import DiskReader, Generation, flush_now
+from barnabas.storage.disk.memory import MemoryDisk
 
 
 class Tick(Timer, frozen=True):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.simulation.bugs import injected
+from barnabas.simulation.historic_bugs.bugs import injected
 from support.scripts import SCRIPTS, BadScript, goes_another_way, play
 
 FILES = sorted(SCRIPTS.glob("*.txt"))

@@ -16,10 +16,10 @@ from barnabas.cli.chaos.plan import plan
 from barnabas.cli.chaos.scenario import MembersPart, RandomPart, Scenario, ScenarioFault, load, shipped
 from barnabas.cli.chaos.targets import FaultTarget, parse
 from barnabas.cli.chaos.verdict import Evidence, RunVerdict, judge
-from barnabas.cluster.data_directories import ClusterRefused
-from barnabas.cluster.event_file import RecordedEvent, iso
-from barnabas.cluster.faults import NodeFault
-from barnabas.cluster.process_usage import DEAD, ProcessUsage
+from barnabas.cluster.directory.event_file import RecordedEvent, iso
+from barnabas.cluster.directory.layout import ClusterRefused
+from barnabas.cluster.directory.process_usage import DEAD, ProcessUsage
+from barnabas.cluster.faults.injector import NodeFault
 from barnabas.simulation.history import Op
 from support.real_clusters import Home, home
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.main import main
-from barnabas.cluster.process_registry import kill, living
+from barnabas.cluster.directory.process_registry import kill, living
 from support.real_clusters import Home, Result, home
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli import events, main
-from barnabas.cli.arguments import Parser
+from barnabas.cli.common.arguments import Parser
 from support.commands import COMMANDS
 from support.real_clusters import Home, home
 

@@ -20,10 +20,10 @@ from hypothesis import given, seed
 from hypothesis import strategies as st
 
 from barnabas.cli import main
-from barnabas.cluster.addresses import Endpoint, free_ports, parse_address
-from barnabas.cluster.config import ConfigError
-from barnabas.cluster.kafka_environment import ADVERTISED, LISTENERS, PROTOCOLS, prepare_broker, read_listeners
-from barnabas.cluster.shipped_configs import CONFIGS
+from barnabas.cluster.config.addresses import Endpoint, free_ports, parse_address
+from barnabas.cluster.config.loading import ConfigError
+from barnabas.cluster.config.shipped import CONFIGS
+from barnabas.cluster.launch.kafka_environment import ADVERTISED, LISTENERS, PROTOCOLS, prepare_broker, read_listeners
 from support.real_clusters import home
 
 EXAMPLES = CONFIGS / "examples"

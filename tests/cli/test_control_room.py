@@ -37,8 +37,8 @@ from barnabas.cli.dashboard.screen import Painter, Screen
 from barnabas.cli.dashboard.terminal import split
 from barnabas.cli.dashboard.view import render
 from barnabas.client.group_admin import GroupLag
-from barnabas.cluster.event_file import RecordedEvent, iso
-from barnabas.cluster.process_usage import DEAD, ProcessUsage
+from barnabas.cluster.directory.event_file import RecordedEvent, iso
+from barnabas.cluster.directory.process_usage import DEAD, ProcessUsage
 
 ORDERS = TopicId("O" * 21 + "Q")
 P0, P1 = Partition(ORDERS, 0), Partition(ORDERS, 1)

@@ -5,11 +5,11 @@ import sys
 import pytest
 
 from barnabas.cli import main
-from barnabas.cli.cluster_options import named_config
-from barnabas.cluster.addresses import Endpoint, free_ports, is_taken
-from barnabas.cluster.config import local, parse
-from barnabas.cluster.data_directories import read_formatted
-from barnabas.cluster.formatting import format_cluster
+from barnabas.cli.common.cluster_options import named_config
+from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
+from barnabas.cluster.config.loading import local, parse
+from barnabas.cluster.directory.formatting import format_cluster
+from barnabas.cluster.directory.layout import read_formatted
 from support.real_clusters import home
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.cli.main import main
-from barnabas.cluster.event_file import RecordedEvent, iso
+from barnabas.cluster.directory.event_file import RecordedEvent, iso
 from barnabas.cluster.event_summary import concerning
 from support.real_clusters import Home, home
 

@@ -20,8 +20,8 @@ def cluster():
 @pytest.mark.parametrize(
     ("words", "needless"),
     [
-        ("topic list", {"barnabas.client.consumer_core", "barnabas.storage.records", "crc32c"}),
-        ("consume t --to-end", {"barnabas.actors.clients.group_member", "barnabas.client.producer_core"}),
+        ("topic list", {"barnabas.client.internals.consumer_core", "barnabas.storage.records.batch", "crc32c"}),
+        ("consume t --to-end", {"barnabas.actors.clients.group_member", "barnabas.client.internals.producer_core"}),
     ],
 )
 @pytest.mark.parametrize("option", ["--data", "--bootstrap"])
@@ -32,6 +32,9 @@ def test_commands_for_scripts_import_only_what_they_need(cluster: Cluster, words
     loaded = set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.split())
     assert "zmq" in loaded
     assert loaded & {*needless, "barnabas.cli.chaos", "rich", "tomllib"} == set()
-    assert loaded & {"barnabas.cluster.supervisor", "barnabas.cluster.formatting", "logging.handlers"} == set()
-    assert "barnabas.storage.real_disk" not in loaded
+    assert (
+        loaded & {"barnabas.cluster.launch.supervisor", "barnabas.cluster.directory.formatting", "logging.handlers"}
+        == set()
+    )
+    assert "barnabas.storage.disk.real" not in loaded
     assert "psutil" not in loaded or sys.platform != "linux"

@@ -6,10 +6,10 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.cli.main import main
-from barnabas.cluster.config import local
-from barnabas.cluster.config_overrides import for_chaos
-from barnabas.cluster.fault_injection import Injection, inject
-from barnabas.cluster.standalone_node import format_node
+from barnabas.cluster.config.loading import local
+from barnabas.cluster.config.overrides import for_chaos
+from barnabas.cluster.faults.disk_and_clock import Injection, inject
+from barnabas.cluster.launch.standalone_node import format_node
 from support.real_clusters import eventually
 
 

@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 from barnabas import Cluster
-from barnabas.cli.json_events import decode
+from barnabas.cli.common.json_events import decode
 from barnabas.cli.main import main
 from support.saved_text import FORMS
 
@@ -153,7 +153,7 @@ def test_all_lines_before_a_bad_one_are_written_and_counted(run: Run, topic: str
 
 @pytest.mark.parametrize("options", [[], ["--whole"]])
 def test_a_line_without_end_is_refused_before_memory_is_full(run: Run, topic: str, monkeypatch, options) -> None:
-    monkeypatch.setattr("barnabas.storage.user_text.MAX_LINE_BYTES", 100_000)
+    monkeypatch.setattr("barnabas.client.user_text.MAX_LINE_BYTES", 100_000)
     code, _, said = run("produce", topic, *options, given=b"x" * 100_001)
     assert code == 1 and "more than 100000 bytes" in said
 

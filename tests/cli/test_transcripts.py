@@ -13,7 +13,7 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.cli import main
-from barnabas.cli.arguments import BOOTSTRAP
+from barnabas.cli.common.arguments import BOOTSTRAP
 from support.commands import COMMANDS
 from support.real_clusters import eventually
 from support.transcripts import TRANSCRIPTS, Home, Turn, record, turns
@@ -41,7 +41,7 @@ NOT_PLAYED = {
     "barnabas chaos fail-disk",
     "barnabas chaos fill-disk",
     "barnabas chaos isolate",
-    "barnabas chaos requests",  # needs a Kafka client: tests/cluster/test_protocol_faults.py runs it
+    "barnabas chaos requests",  # needs a Kafka client: tests/cluster/faults/test_protocol_faults.py runs it
     "barnabas chaos reset",
     "barnabas chaos restart",
     "barnabas chaos slow",

@@ -21,10 +21,10 @@ import barnabas
 from barnabas import Admin, AsyncAdmin, AsyncConsumer, AsyncProducer, Cluster, Consumer, Producer
 from barnabas.actors.clients.commands import Assign, SendFrom
 from barnabas.client import SendFuture
-from barnabas.client.consumer_core import ConsumerCore
 from barnabas.client.errors import BarnabasError, NoBrokers, OperationTimeout, Refused, UnknownOutcome
-from barnabas.cluster.data_directories import ClusterRefused
-from barnabas.cluster.node_backends import NotPossible
+from barnabas.client.internals.consumer_core import ConsumerCore
+from barnabas.cluster.directory.layout import ClusterRefused
+from barnabas.cluster.launch.backends import NotPossible
 
 PATIENCE = 60
 AT = ("t", 0)

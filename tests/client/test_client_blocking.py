@@ -21,7 +21,7 @@ from barnabas.client.errors import (
     UnknownTopic,
 )
 from barnabas.storage.limits import MAX_DECOMPRESSED
-from barnabas.storage.records import COMPRESSIONS, NO_COMPRESSION, Record, encode_batch, parse_header, rebuild
+from barnabas.storage.records.batch import COMPRESSIONS, NO_COMPRESSION, Record, encode_batch, parse_header, rebuild
 from support.client_runtime import WorldRuntime
 from support.client_world import ClientWorld
 
@@ -41,7 +41,7 @@ def producer_in(world: ClientWorld, **options: object) -> Producer:
 def plain_endpoints(monkeypatch: pytest.MonkeyPatch) -> None:
     """The brokers of the fake cluster have the addresses b1, b2 and b3."""
     for module in ("producer_core", "consumer_core", "admin_core"):
-        monkeypatch.setattr(f"barnabas.client.{module}.endpoints", lambda given: ["b1", "b2", "b3"])
+        monkeypatch.setattr(f"barnabas.client.internals.{module}.endpoints", lambda given: ["b1", "b2", "b3"])
 
 
 def test_a_record_has_a_place(world: ClientWorld) -> None:

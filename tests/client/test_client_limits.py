@@ -7,10 +7,10 @@ import pytest
 from barnabas import Cluster
 from barnabas.actors.clients.producer_callbacks import MAX_REQUEST, ProducerSettings
 from barnabas.client.arguments import MAX_TEXT_BYTES, as_text
-from barnabas.cluster.config import MAX_BROKERS, local
-from barnabas.cluster.protocol_faults import MAX_DELAY_S
-from barnabas.cluster.toml_files import ConfigError
-from barnabas.storage.user_text import MAX_LINE_BYTES, NotText, read_user_lines
+from barnabas.client.user_text import MAX_LINE_BYTES, NotText, read_user_lines
+from barnabas.cluster.config.loading import MAX_BROKERS, local
+from barnabas.cluster.config.toml_files import ConfigError
+from barnabas.cluster.faults.protocol import MAX_DELAY_S
 from support.limits import at_limit
 
 
@@ -40,14 +40,14 @@ def test_the_longest_line_is_read():
             next(read_user_lines([*pieces, end]))
 
 
-@at_limit("config.MAX_BROKERS")
+@at_limit("loading.MAX_BROKERS")
 def test_the_largest_local_cluster_has_a_configuration():
     assert len(local(MAX_BROKERS).nodes) == MAX_BROKERS
     with pytest.raises(ConfigError, match=str(MAX_BROKERS)):
         local(MAX_BROKERS + 1)
 
 
-@at_limit("protocol_faults.MAX_DELAY_S")
+@at_limit("protocol.MAX_DELAY_S")
 def test_a_broker_takes_the_longest_delay():
     with Cluster(brokers=1, isolation="thread", faults="allowed") as cluster:
         cluster.faults.delay("Produce", MAX_DELAY_S)

@@ -10,7 +10,7 @@ import pytest
 
 from barnabas import AsyncAdmin, AsyncConsumer, AsyncProducer, Cluster, Consumer, Producer
 from barnabas.client.errors import UnknownTopic
-from barnabas.storage.records import COMPRESSIONS, iter_headers
+from barnabas.storage.records.batch import COMPRESSIONS, iter_headers
 from support.real_clusters import Home, home
 
 CODECS = ["gzip", "snappy", "lz4", "zstd"]

@@ -10,7 +10,7 @@ import pytest
 
 from barnabas.actors.clients.record_columns import RecordColumns
 from barnabas.client.errors import Closed
-from barnabas.client.send_buffer import RUN, PutResult, SendBuffer
+from barnabas.client.internals.send_buffer import RUN, PutResult, SendBuffer
 
 
 def put(send_buffer: SendBuffer, count: int = 1, topic: str = "t", size: int = 1) -> list[PutResult]:

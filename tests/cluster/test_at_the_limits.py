@@ -11,7 +11,7 @@ import pytest
 import barnabas
 from barnabas.client.errors import RecordTooLarge
 from barnabas.storage.limits import MAX_BATCH, MAX_DECOMPRESSED
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.records.batch import Record, encode_batch
 from support.limits import at_limit
 
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("at the limits")]

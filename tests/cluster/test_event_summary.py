@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from barnabas.cluster.event_file import RecordedEvent, iso
+from barnabas.cluster.directory.event_file import RecordedEvent, iso
 from barnabas.cluster.event_summary import names, summarize
 
 REFUSED = "b2's process has ended (connection refused)"

@@ -13,7 +13,7 @@ import psutil  # type: ignore[import-untyped]
 import pytest
 
 from barnabas import Cluster, Producer
-from barnabas.cluster.config import parse
+from barnabas.cluster.config.loading import parse
 from support.real_clusters import eventually
 
 IMPATIENT = """

@@ -16,8 +16,8 @@ from uuid import uuid4
 
 import pytest
 
-from barnabas.cluster.config import parse
-from barnabas.cluster.standalone_node import format_node
+from barnabas.cluster.config.loading import parse
+from barnabas.cluster.launch.standalone_node import format_node
 from support.real_clusters import Home, home
 
 NODES = (1, 2, 3)

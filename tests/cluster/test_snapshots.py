@@ -9,7 +9,7 @@ from itertools import islice
 import pytest
 
 from barnabas import Cluster
-from barnabas.cluster.data_directories import ClusterRefused
+from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.snapshots import Snapshot, save
 from support.real_clusters import eventually
 

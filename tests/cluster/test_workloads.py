@@ -13,7 +13,7 @@ from barnabas.cli.dashboard.keys import ViewState
 from barnabas.cli.dashboard.run import Watching
 from barnabas.cli.dashboard.view import render
 from barnabas.cli.main import main
-from barnabas.cluster.config import ConfigError, default_config_path, load, parse
+from barnabas.cluster.config.loading import ConfigError, default_config_path, load, parse
 from barnabas.cluster.workloads.sequences import HEADER, PartitionCheck, label
 from barnabas.cluster.workloads.status import WorkloadStatus, read_statuses
 

@@ -7,11 +7,11 @@ from random import Random
 
 import pytest
 
-from barnabas.cluster.format_migration import migrate
+from barnabas.cluster.directory.format_migration import migrate
 from barnabas.storage.checkpoint import IDENTITY, read_clean_shutdown, read_identity
-from barnabas.storage.disk import DiskFull, flush_now
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.recovery import RecoverLog
+from barnabas.storage.disk.interface import DiskFull, flush_now
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.recovery import RecoverLog
 from barnabas.storage.verify import verify_log
 
 NODE = "barnabas-data/node-1/"

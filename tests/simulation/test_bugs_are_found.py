@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.simulation.bug_table import BUGS, Bug
-from barnabas.simulation.bugs import HUNTING, SECONDS, hunt, injected, rehearse, sweep
+from barnabas.simulation.historic_bugs.bug_table import BUGS, Bug
+from barnabas.simulation.historic_bugs.bugs import HUNTING, SECONDS, hunt, injected, rehearse, sweep
 from barnabas.simulation.run import simulate
-from barnabas.simulation.scenarios import play
+from barnabas.simulation.scenarios.replication import play
 
 DIRECTED = {bug.scenario: bug for bug in BUGS if bug.scenario is not None}
 EASY = ("ack-before-replication", "forget-epoch-zero", "forget-sequences", "read-uncommitted", "vote-before-durable")

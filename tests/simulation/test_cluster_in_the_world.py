@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.actors.broker_events import LogDamaged, LogQuarantined
-from barnabas.storage.records import iter_headers
+from barnabas.actors.events.broker import LogDamaged, LogQuarantined
+from barnabas.storage.records.batch import iter_headers
 from support.cluster_world import MS, NODES, Cluster, lost
 
 # --- Failover ---

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from barnabas.actors.broker.broker import Stop
-from barnabas.storage.memory_disk import DiskSnapshot
+from barnabas.storage.disk.memory import DiskSnapshot
 from support.cluster_world import NODES, Cluster, lost
 
 Disks = dict[str, DiskSnapshot]

@@ -10,7 +10,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Payload, address
 from barnabas.actors.messages import Produce, ProduceBatch, Produced
 from barnabas.simulation.swarm import Shape
-from barnabas.storage.records import Record, encode_batch, iter_headers
+from barnabas.storage.records.batch import Record, encode_batch, iter_headers
 from support.cluster_world import Cluster
 
 ORDINARY = Record(None, b"v")

@@ -22,9 +22,9 @@ from barnabas.actors.messages import (
     Partition,
 )
 from barnabas.actors.messages.offsets import CommittedOffset, NewOffset, OffsetOutcome
-from barnabas.simulation.group_scenarios import GroupStage
 from barnabas.simulation.invariants.groups import _Commit
 from barnabas.simulation.oracle import Violation
+from barnabas.simulation.scenarios.groups import GroupStage
 from barnabas.simulation.state_views import coordinator_of
 from barnabas.simulation.workloads.group_application import GROUP
 from barnabas.simulation.world import Host

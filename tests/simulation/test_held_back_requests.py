@@ -5,7 +5,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, address
 from barnabas.actors.messages import Produce, Produced
 from barnabas.simulation.swarm import Shape
-from barnabas.storage.records import iter_headers
+from barnabas.storage.records.batch import iter_headers
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.apis.produce import produce
 from barnabas.transport.kafka.codec import Header

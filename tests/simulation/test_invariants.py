@@ -33,9 +33,9 @@ from barnabas.simulation.invariants.clients import _Request
 from barnabas.simulation.log_mirror import Line
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import raft_of
-from barnabas.storage.log import Log
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log
+from barnabas.storage.log.settings import LogSettings
 from support.calm_cluster import SHAPE, Calm
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from barnabas.actors.broker_events import BadRecords
 from barnabas.actors.clients.commands import SendRecords
 from barnabas.actors.clients.producer import ProducerActor, ProducerSettings
+from barnabas.actors.events.broker import BadRecords
 from barnabas.simulation.world import Perfect
-from barnabas.storage.records import Record
+from barnabas.storage.records.batch import Record
 from support.cluster_world import MS, NODES, Cluster
 
 

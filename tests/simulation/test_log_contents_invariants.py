@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from barnabas.actors.broker_events import LogStartMoved
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.events.broker import LogStartMoved
 from barnabas.actors.kernel import Event, Payload
 from barnabas.actors.messages import Consumed, ConsumedPartition, DeletedPartition, RecordsDeleted
 from barnabas.simulation.invariants.log_contents import LogContentsChecker
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import replicas_of
 from barnabas.simulation.world import Host
-from barnabas.storage.records import Record, encode_batch, patch
+from barnabas.storage.records.batch import Record, encode_batch, patch
 from support.calm_cluster import Calm
 
 COMPACTED = 15_000_000

@@ -6,11 +6,11 @@ import pytest
 
 from barnabas.actors.groups.consumer_protocol import assigned_partitions, encode_assignment
 from barnabas.actors.messages import TOPIC_LEADERSHIP, Partition
-from barnabas.simulation.group_scenarios import GroupStage
+from barnabas.simulation.scenarios.groups import GroupStage
 from barnabas.simulation.state_views import coordinator_of
 from barnabas.simulation.workloads.classic_members import ClassicMemberActor
 from barnabas.simulation.workloads.group_application import GROUP
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
 from support.classic_scene import subscription
 
 

@@ -6,9 +6,9 @@ from typing import Self
 
 import pytest
 
-from barnabas.actors.admin_events import MoveCancelled, PartitionMoved
 from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.events.admin import MoveCancelled, PartitionMoved
 from barnabas.actors.kernel import Message
 from barnabas.actors.messages import (
     AlterConfigs,
@@ -26,7 +26,7 @@ from barnabas.actors.metadata.state import PartitionState
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.workloads.changes import ChangesWorkload
-from barnabas.storage.records import Record
+from barnabas.storage.records.batch import Record
 from support.cluster_world import Cluster
 
 

@@ -10,13 +10,13 @@ from typing import Any, cast
 import pytest
 from msgspec.structs import replace
 
-from barnabas.actors.broker_events import BecameLeader, LogCompacted
+from barnabas.actors.events.broker import BecameLeader, LogCompacted
 from barnabas.simulation.fault import MOVES, Draws, Fault, When
 from barnabas.simulation.fault_budget import _spares
 from barnabas.simulation.moves.network import Cut
 from barnabas.simulation.moves.processes import Crash
 from barnabas.simulation.run import Options, Simulation
-from barnabas.simulation.scenarios import APART, ScenarioStage
+from barnabas.simulation.scenarios.replication import APART, ScenarioStage
 from barnabas.simulation.swarm import HUNTS, PLOTS, ROTTEN, THREE, draw
 from barnabas.simulation.world import World
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.simulation.disk_scenarios import rot
 from barnabas.simulation.report import Report
 from barnabas.simulation.run import measured
-from barnabas.simulation.scenarios import ScenarioStage
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.simulation.scenarios.disks import rot
+from barnabas.simulation.scenarios.replication import ScenarioStage
+from barnabas.storage.disk.memory import MemoryDisk
 
 
 def _under_load(seed: int, *, flusher: bool) -> ScenarioStage:

@@ -17,13 +17,13 @@ from barnabas.simulation.invariants.replica_logs import ReplicaLog, ReplicaLogsC
 from barnabas.simulation.log_mirror import Line, LogMirror
 from barnabas.simulation.oracle import Oracle, Violation
 from barnabas.simulation.run import measured
-from barnabas.simulation.scenarios import ScenarioStage
+from barnabas.simulation.scenarios.replication import ScenarioStage
 from barnabas.simulation.state_views import raft_of, replicas_of
 from barnabas.simulation.uncompacted_log import UncompactedLog
-from barnabas.storage.log import Log
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import RawRecord, encode_batch
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log
+from barnabas.storage.log.settings import LogSettings
+from barnabas.storage.records.batch import RawRecord, encode_batch
 
 
 def begun_in_a_hole(first: int) -> tuple[ReplicaLogsChecker, ReplicaLog, Log]:

@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from barnabas.simulation.bugs import injected
 from barnabas.simulation.fault import Fault
+from barnabas.simulation.historic_bugs.bugs import injected
 from barnabas.simulation.run import Options, replay
 from barnabas.simulation.schedule import Schedule
 

@@ -9,8 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from barnabas.cli.main import main
-from barnabas.simulation.bugs import injected
 from barnabas.simulation.fault import Fault
+from barnabas.simulation.historic_bugs.bugs import injected
 from barnabas.simulation.run import Options, simulate
 from barnabas.simulation.schedule import Schedule
 from barnabas.simulation.shrink import shrink

@@ -30,7 +30,7 @@ from barnabas.simulation.workloads.changes import Grow
 from barnabas.simulation.workloads.groups import OURS
 from barnabas.simulation.workloads.retention import RetentionWorkload
 from barnabas.simulation.world import World
-from barnabas.storage.records import encode_batch
+from barnabas.storage.records.batch import encode_batch
 from support.seeds import seeds
 
 OTHER_CLUSTERS = 4

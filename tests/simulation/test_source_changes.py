@@ -7,10 +7,10 @@ from types import FunctionType
 import pytest
 
 from barnabas.actors.broker.reads import Reads
-from barnabas.simulation.bug_sources import BUG_SOURCES
-from barnabas.simulation.bug_table import BUGS
-from barnabas.simulation.bugs import injected
-from barnabas.simulation.source_changes import applied, reached
+from barnabas.simulation.historic_bugs.bug_sources import BUG_SOURCES
+from barnabas.simulation.historic_bugs.bug_table import BUGS
+from barnabas.simulation.historic_bugs.bugs import injected
+from barnabas.simulation.historic_bugs.source_changes import applied, reached
 
 
 def functions(kind: type) -> dict[str, bytes]:
@@ -20,7 +20,7 @@ def functions(kind: type) -> dict[str, bytes]:
 
 @pytest.mark.parametrize("name", BUG_SOURCES)
 def test_the_source_of_a_bug_fits_the_code_and_is_taken_back(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    from barnabas.simulation import source_changes
+    from barnabas.simulation.historic_bugs import source_changes
 
     swapped: dict[FunctionType, object] = {}
     running = source_changes._running

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.actors.admin_events import UncleanElection
 from barnabas.actors.clients.commands import RemoveRecords
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.events.admin import UncleanElection
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import EPOCH_WALL_MS
-from barnabas.storage.records import decode_batch, iter_headers
+from barnabas.storage.records.batch import decode_batch, iter_headers
 from support.cluster_world import MS, NODES, Cluster, lost
 
 UNCLEAN = "unclean.leader.election.enable"

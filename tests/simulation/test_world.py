@@ -14,8 +14,8 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
 from barnabas.actors.messages import GiveProducerId, PeerGone, ProducerIdGiven, Reborn
 from barnabas.simulation.world import EPOCH_WALL_MS, Boot, Perfect, World
-from barnabas.storage.disk import DiskReader, Generation
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.interface import DiskReader, Generation
+from barnabas.storage.disk.memory import MemoryDisk
 
 MS = 1000
 

@@ -28,7 +28,7 @@ from barnabas.storage.checkpoint import (
     write_identity,
     write_offsets,
 )
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
 
 OFFSETS = st.dictionaries(
     st.tuples(st.text("abc._-9", min_size=1, max_size=8), st.integers(0, 99)), st.integers(0, 2**62), max_size=8

@@ -6,10 +6,10 @@ from random import Random
 
 import pytest
 
-from barnabas.storage.log import Log, LogSettings
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record, encode_batch, iter_headers
-from barnabas.storage.recovery import RecoverLog
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log, LogSettings
+from barnabas.storage.log.recovery import RecoverLog
+from barnabas.storage.records.batch import Record, encode_batch, iter_headers
 from barnabas.storage.verify import compare_replicas, verify_data_dir, verify_log
 
 NAME = "orders-0"

@@ -14,7 +14,7 @@ from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.state_views import raft_of, replicas_of
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import Host
-from barnabas.storage.records import Record, encode_batch, patch
+from barnabas.storage.records.batch import Record, encode_batch, patch
 
 SHAPE = Shape(partitions=1, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=30)
 

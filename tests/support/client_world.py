@@ -43,8 +43,8 @@ from barnabas.actors.messages import (
     TopicId,
     TopicName,
 )
-from barnabas.storage.producer_state import ProducerStates, SequenceCheck
-from barnabas.storage.records import Record, check_incoming, decode_batch, encode_batch, parse_header, patch
+from barnabas.storage.log.producer_state import ProducerStates, SequenceCheck
+from barnabas.storage.records.batch import Record, check_incoming, decode_batch, encode_batch, parse_header, patch
 
 LOCAL = Address("local")
 BROKERS = {1: "b1", 2: "b2", 3: "b3"}

@@ -22,8 +22,8 @@ from barnabas.actors.replication.replica import Replica
 from barnabas.simulation.machines import Machines
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import Host, NullObserver, World
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.records.batch import Record
 
 MS = 1000
 NODES = ["b1", "b2", "b3"]

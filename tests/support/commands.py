@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from barnabas.cli import main
-from barnabas.cli.arguments import Commands, Parser
+from barnabas.cli.common.arguments import Commands, Parser
 
 
 def commands(parser: Parser) -> Iterator[Parser]:

@@ -4,19 +4,13 @@ from __future__ import annotations
 
 from random import Random
 
-from barnabas.storage.disk import StorageError
-from barnabas.storage.log import Log
-from barnabas.storage.log_compaction import CompactionPlan, CompactionStage, LogCompaction
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import (
-    BatchHeader,
-    Record,
-    decode_batch,
-    encode_batch,
-    iter_headers,
-)
-from barnabas.storage.recovery import RecoverLog
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.compaction.compaction import CompactionPlan, CompactionStage, LogCompaction
+from barnabas.storage.disk.interface import StorageError
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log
+from barnabas.storage.log.recovery import RecoverLog
+from barnabas.storage.log.settings import LogSettings
+from barnabas.storage.records.batch import BatchHeader, Record, decode_batch, encode_batch, iter_headers
 
 NAME, TOPIC_ID = "states-0", bytes(range(16))
 

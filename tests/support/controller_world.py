@@ -36,8 +36,8 @@ from barnabas.simulation.network import HostileNetwork
 from barnabas.simulation.oracle import Oracle, Violation
 from barnabas.simulation.swarm import Shape, draw
 from barnabas.simulation.world import Boot, World
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.settings import LogSettings
 
 
 class Beat(Timer, frozen=True):

@@ -44,9 +44,8 @@ from barnabas.actors.messages.envelope import RouteGone
 from barnabas.actors.messages.groups import GroupReply, GroupRequest, TopicPartitions
 from barnabas.actors.messages.offsets import NewOffset
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
-from barnabas.storage.records import iter_headers, patch
-
-from .recording import Recording
+from barnabas.storage.records.batch import iter_headers, patch
+from barnabas.tests.support.recording import Recording
 
 R = TypeVar("R", bound=GroupReply)
 M = TypeVar("M", bound=Message)

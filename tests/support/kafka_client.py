@@ -9,8 +9,8 @@ import time
 from collections.abc import Sequence
 
 from barnabas.bench.kafka_connection import Closed, KafkaConnection
-from barnabas.storage.disk import Buffer
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.disk.interface import Buffer
+from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.kafka.messages import fetch, metadata, produce
 
 __all__ = ["Closed", "KafkaClient", "batch", "produce_request", "values"]
@@ -67,7 +67,7 @@ def produce_request(topic: str, records: Buffer, index: int = 0, acks: int = -1)
 
 def values(data: Sequence[int] | Buffer | None) -> list[bytes | None]:
     """Return the values in fetched batches."""
-    from barnabas.storage.records import decode_batch, iter_headers
+    from barnabas.storage.records.batch import decode_batch, iter_headers
 
     assert data is not None, "records, if only zero bytes of them"
     whole = bytes(data)

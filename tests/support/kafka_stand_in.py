@@ -22,16 +22,15 @@ from barnabas.actors.messages import (
 from barnabas.actors.messages.partial_reads import PartlyConsumed
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
-from barnabas.storage.log import Log, LogSettings
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log, LogSettings
+from barnabas.tests.support.kafka_client import KafkaClient, batch
+from barnabas.tests.support.shells import Mailbox, Running, start
 from barnabas.transport.kafka.limits import MIB, Limits
 from barnabas.transport.kafka.listener import KafkaListener
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import MetadataView, uuid_of
 from barnabas.transport.node_loop import Ending
-
-from .kafka_client import KafkaClient, batch
-from .shells import Mailbox, Running, start
 
 TOPIC = TopicId("AAAAAAAAAAAAAAAAAAAAAw")
 

@@ -7,11 +7,11 @@ from random import Random
 
 from barnabas.actors.messages import Partition, TopicId
 from barnabas.actors.metadata.state import PartitionState
-from barnabas.storage.disk import Generation, flush_now
-from barnabas.storage.log import Log
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record, decode_batch, encode_batch, iter_headers
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.disk.interface import Generation, flush_now
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log
+from barnabas.storage.log.settings import LogSettings
+from barnabas.storage.records.batch import Record, decode_batch, encode_batch, iter_headers
 
 ORDERS = TopicId("O" * 21 + "Q")
 P0 = Partition(ORDERS, 0)

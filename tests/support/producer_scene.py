@@ -10,10 +10,9 @@ from barnabas.actors.messages import (
     Produce,
     Produced,
 )
-from barnabas.storage.records import Record
-
-from .client_world import ClientWorld
-from .producer_outcomes import Outcomes
+from barnabas.storage.records.batch import Record
+from barnabas.tests.support.client_world import ClientWorld
+from barnabas.tests.support.producer_outcomes import Outcomes
 
 
 def ready(partitions: int = 1, **options: int) -> tuple[ClientWorld, Outcomes, ProducerActor]:

@@ -18,10 +18,10 @@ from barnabas.simulation.oracle import Oracle, Violation
 from barnabas.simulation.state_views import raft_of
 from barnabas.simulation.swarm import Shape, Swarm, draw
 from barnabas.simulation.world import Boot, World
-from barnabas.storage.disk import Generation
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record, encode_batch
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.disk.interface import Generation
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.settings import LogSettings
+from barnabas.storage.records.batch import Record, encode_batch
 
 
 class Append(Message, frozen=True):

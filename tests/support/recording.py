@@ -15,10 +15,10 @@ from barnabas.actors.lateness import Lateness
 from barnabas.actors.metadata.codec import encode_records
 from barnabas.actors.metadata.records import LeaderChanged
 from barnabas.actors.quorum.log import LogBase
-from barnabas.storage.disk import Disk, Generation, JobId
-from barnabas.storage.jobs import Job
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import iter_headers, patch
+from barnabas.storage.disk.interface import Disk, Generation, JobId
+from barnabas.storage.disk.jobs import Job
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.records.batch import iter_headers, patch
 
 M = TypeVar("M")
 

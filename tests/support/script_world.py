@@ -45,8 +45,8 @@ from barnabas.actors.metadata.records import (
     TopicCreated,
 )
 from barnabas.actors.node import Node
-from barnabas.storage.disk import StorageError
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.interface import StorageError
+from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.transport.codec import Codec
 
 TOPIC = TopicId("T" * 21 + "Q")

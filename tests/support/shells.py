@@ -20,8 +20,8 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Payload, Timer
 from barnabas.actors.messages import VERSION, BrokerHeartbeat, Envelope, HeartbeatReply, MetadataUpdate
 from barnabas.actors.node import Node
-from barnabas.storage.disk import Flushable
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.interface import Flushable
+from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.transport.codec import Codec
 from barnabas.transport.node_loop import Ended, Ending, NodeLoop
 

@@ -23,12 +23,11 @@ from barnabas.actors.messages import (
 from barnabas.actors.quorum.config import ElectionTimer
 from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
 from barnabas.simulation.world import Boot, World
-from barnabas.storage.disk import Generation, JobId, flush_now
-from barnabas.storage.memory_disk import MemoryDisk
-
-from .logs import batch
-from .raft_world import VoterActor
-from .recording import Recording
+from barnabas.storage.disk.interface import Generation, JobId, flush_now
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.tests.support.logs import batch
+from barnabas.tests.support.raft_world import VoterActor
+from barnabas.tests.support.recording import Recording
 
 VOTERS = {number: Voter(f"c{number}", f"d{number}") for number in (1, 2, 3)}
 MS = 1000

@@ -3,8 +3,8 @@
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from barnabas.cluster.addresses import Endpoint, free_ports, is_taken
-from barnabas.cluster.data_directories import ClusterRefused
+from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
+from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.testing import KafkaContainer
 from support.real_clusters import eventually
 

@@ -28,7 +28,7 @@ SUITE = """
     import pytest
     from aiokafka import AIOKafkaProducer
     from confluent_kafka.admin import AdminClient
-    from barnabas.cluster.node_backends import NotPossible
+    from barnabas.cluster.launch.backends import NotPossible
 
     seen = []
 
@@ -69,7 +69,7 @@ SUITE = """
         raise RuntimeError("on purpose")
 
     def test_our_modules_are_not_rewritten():
-        assert "@pytest_ar" not in vars(sys.modules["barnabas.cluster.supervisor"])
+        assert "@pytest_ar" not in vars(sys.modules["barnabas.cluster.launch.supervisor"])
 
     @pytest.mark.kafka_cluster(broker=1)
     def test_wrong_keyword(kafka_cluster): ...

@@ -14,9 +14,9 @@ import pytest
 
 from barnabas.actors.kernel import Address, Context, Incarnation, Timer
 from barnabas.actors.node import Node
-from barnabas.storage.disk import DiskReader, StorageError
-from barnabas.storage.memory_disk import MemoryDisk, MemoryFlush
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.interface import DiskReader, StorageError
+from barnabas.storage.disk.memory import MemoryDisk, MemoryFlush
+from barnabas.storage.disk.real import RealDisk
 from barnabas.transport.errors import TransportError
 from barnabas.transport.node_loop import CLIENT, Ended, Ending, NodeLoop
 from support.shells import ANY_PORT, LIMIT, Do, Mailbox, beat, start

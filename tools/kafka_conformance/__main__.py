@@ -27,7 +27,7 @@ from scene import REQUIRED, Scene
 from barnabas import Cluster
 from barnabas.actors.metadata.internal_topics import internal_topic
 from barnabas.bench.apache_kafka import VERSION, ApacheKafka, KafkaUnavailable
-from barnabas.cluster.config import local
+from barnabas.cluster.config.loading import local
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
 

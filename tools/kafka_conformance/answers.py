@@ -12,7 +12,7 @@ from pathlib import Path
 
 from scene import PREFIX
 
-from barnabas.storage.records import decode_batch, iter_headers
+from barnabas.storage.records.batch import decode_batch, iter_headers
 from barnabas.transport.kafka.wire import Schema
 
 Answers = dict[tuple[str, str, int], object]

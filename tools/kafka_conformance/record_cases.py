@@ -4,7 +4,7 @@
 
 from scene import EMPTY, TIMEOUT_MS, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
 
-from barnabas.storage.records import ZSTD, Record, encode_batch
+from barnabas.storage.records.batch import ZSTD, Record, encode_batch
 
 DAY_MS = 86_400_000
 

@@ -9,7 +9,7 @@ from functools import cache, cached_property
 from typing import Any, get_args, get_type_hints
 
 from barnabas.bench.kafka_connection import BY_NAME, Closed, KafkaConnection
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.kafka.codec import messages
 
 VALID, UNKNOWN, EMPTY, WRONG = REQUIRED = ("valid", "unknown name", "empty name", "wrong value")

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from ...storage.disk import Buffer
+from ...storage.disk.interface import Buffer
 from .api_keys import API_VERSIONS, APIS, Api
 from .wire import CompactReader, CompactWriter, Malformed, Reader, Records, Schema, Writer
 

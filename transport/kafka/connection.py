@@ -24,9 +24,9 @@ from collections.abc import Sequence
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY
 from typing import TYPE_CHECKING, cast
 
-from ...storage.disk import Buffer, StorageError
-from ...storage.reading import CorruptLog
-from ...storage.stored_records import StoredRecords
+from ...storage.disk.interface import Buffer, StorageError
+from ...storage.log.reading import CorruptLog
+from ...storage.log.stored_records import StoredRecords
 from ..wrong_port import Redirection, is_zeromq_greeting
 from .codec import HEADER_LEAST
 from .limits import LARGE, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD

@@ -35,7 +35,7 @@ from ...actors.kernel import Incarnation, Message, Millis
 from ...actors.messages import VERSION, Envelope
 from ...actors.messages.partial_reads import CheckRecords
 from ...actors.node import Node
-from ...storage.stored_records import StoredRecords
+from ...storage.log.stored_records import StoredRecords
 from ..errors import PortTaken, TransportError
 from .api_keys import API_VERSIONS
 from .apis.versions import unsupported_version

@@ -30,8 +30,8 @@ from ...actors.groups.records import (
 )
 from ...actors.messages import TopicId
 from ...actors.messages.groups import TopicPartitions
-from ...storage.disk import Buffer
-from ...storage.records import BatchHeader, Record, decode_batch, iter_headers, rebuild, varint
+from ...storage.disk.interface import Buffer
+from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers, rebuild, varint
 from .metadata_view import uuid_of
 from .wire import CompactWriter, Writer
 

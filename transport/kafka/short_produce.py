@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from ...actors.kernel import Payload
 from ...actors.messages import Partition, Produce, ProduceBatch, Produced
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
-from ...storage.records import HEADER_SIZE
+from ...storage.records.batch import HEADER_SIZE
 from .api_keys import APIS
 from .apis.produce import MAGIC_AT, respond
 from .codec import Header, read_header, read_request, write_response

@@ -19,8 +19,8 @@ from typing import TypeVar
 
 import msgspec
 
-from ...storage.disk import Buffer
-from ...storage.stored_records import StoredRecords
+from ...storage.disk.interface import Buffer
+from ...storage.log.stored_records import StoredRecords
 
 MAX_ELEMENTS = 200_000
 """The most elements in all arrays of one message. Without this limit, half a megabyte could become half a million

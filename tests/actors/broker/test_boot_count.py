@@ -7,7 +7,7 @@ from __future__ import annotations
 from random import Random
 
 from barnabas.actors.broker import boot_count
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
 
 
 def _flush(disk: MemoryDisk) -> None:

@@ -12,10 +12,10 @@ import pytest
 from barnabas.actors.broker import writes
 from barnabas.actors.broker.cleaner import REST_MIN_MS, REST_SHARE, Cleaner, CleanerTimer, cleanable_to
 from barnabas.actors.broker.writes import Writes
-from barnabas.actors.broker_events import CompactionFailed, LogBegunAnew, LogCompacted, LogDamaged, LogQuarantined
 from barnabas.actors.clients.commands import MakeTopic, SendRecords
 from barnabas.actors.controller.controller import Controller
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.events.broker import CompactionFailed, LogBegunAnew, LogCompacted, LogDamaged, LogQuarantined
 from barnabas.actors.kernel import JobDone, JobId, Millis, Payload
 from barnabas.actors.messages import Produce, ProduceBatch, Produced
 from barnabas.actors.metadata.follower import MetadataFollower
@@ -26,10 +26,10 @@ from barnabas.actors.replication.replica import Replica
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import Perfect
 from barnabas.storage.checkpoint import CLEANED, HIGH_WATERMARKS, read_offsets, write_offsets
-from barnabas.storage.log import Log
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record, decode_batch, encode_batch, iter_headers
-from barnabas.storage.settings import LogSettings
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log
+from barnabas.storage.log.settings import LogSettings
+from barnabas.storage.records.batch import Record, decode_batch, encode_batch, iter_headers
 from barnabas.storage.verify import compare_replicas, verify_log
 from support.cluster_world import NODES
 from support.cluster_world import Cluster as WorldCluster

@@ -49,8 +49,8 @@ from barnabas.actors.node import Node
 from barnabas.simulation.machines import Machines
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import World
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.records.batch import Record, encode_batch
 from support.administered import CLIENT, Administered
 from support.limits import at_limit
 

@@ -3,7 +3,7 @@
 import pytest
 
 from barnabas.actors.broker.refused_batches import RefusedBatches
-from barnabas.storage.records import MAX_SEQUENCE, parse_header
+from barnabas.storage.records.batch import MAX_SEQUENCE, parse_header
 from support.kafka_client import batch
 
 

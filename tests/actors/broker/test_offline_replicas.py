@@ -12,12 +12,12 @@ from collections.abc import Callable
 import pytest
 
 from barnabas.actors.broker.writes import RESERVE_BYTES
-from barnabas.actors.broker_events import DiskFilled, DiskHasRoom, ReplicaOffline, ReplicaOnline
 from barnabas.actors.clients.commands import DropTopic, MakeTopic, RemoveRecords, SendRecords
+from barnabas.actors.events.broker import DiskFilled, DiskHasRoom, ReplicaOffline, ReplicaOnline
 from barnabas.actors.replication.replica import Replica
-from barnabas.storage.disk import DiskFull
-from barnabas.storage.memory_disk import Refusable
-from barnabas.storage.records import Record
+from barnabas.storage.disk.interface import DiskFull
+from barnabas.storage.disk.memory import Refusable
+from barnabas.storage.records.batch import Record
 from support.cluster_world import NODES, Cluster
 
 CONFIGS = {"min.insync.replicas": "2"}

@@ -22,8 +22,8 @@ from barnabas.actors.messages import (
     Partition,
 )
 from barnabas.actors.messages.partial_reads import CheckRecords, ConsumePartly, PartlyConsumed
-from barnabas.storage.log import CorruptLog
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import CorruptLog
 from support.limits import at_limit
 from support.logs import P0, WALL_MS, batch, grow, state, values
 from support.serving import ASKER, Serving

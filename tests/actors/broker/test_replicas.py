@@ -16,9 +16,9 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.actors.replication.replica import Replica
 from barnabas.storage.checkpoint import HIGH_WATERMARKS, RECOVERY_POINTS, read_offsets
-from barnabas.storage.disk import JobId, flush_now
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.recovery import topic_id_in
+from barnabas.storage.disk.interface import JobId, flush_now
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.recovery import topic_id_in
 from barnabas.storage.uuids import parse_uuid
 from support.logs import P0, WALL_MS, batch, content
 from support.recording import Recording

@@ -11,8 +11,8 @@ from barnabas.actors.broker.writes import AckTimer, Writes
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Millis, Payload
 from barnabas.actors.messages import Partition, Produce, ProduceBatch, Produced, ProducedBatch
-from barnabas.storage.memory_disk import MemoryDisk
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.records.batch import Record, encode_batch
 from support.limits import at_limit
 from support.logs import P0, batch, content, flush
 from support.serving import ASKER, Serving

@@ -35,7 +35,7 @@ from barnabas.actors.messages import (
     OffsetsFound,
     Partition,
 )
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.records.batch import Record, encode_batch
 from support.client_world import ClientWorld
 from support.consumer_outcomes import Shelf
 

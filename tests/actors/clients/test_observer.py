@@ -23,7 +23,7 @@ from barnabas.actors.kernel import Actor, Address, Event
 from barnabas.actors.messages import Measured, ReplicaMeasure
 from barnabas.client.observer import Observer
 from barnabas.cluster import Cluster as RealCluster
-from barnabas.cluster.event_file import RecordedEvent, happened
+from barnabas.cluster.directory.event_file import RecordedEvent, happened
 from barnabas.simulation.network import HostileNetwork, NetworkRates
 from barnabas.simulation.world import Boot, Host, World
 from support.cluster_world import NODES, Cluster

@@ -19,7 +19,7 @@ from barnabas.actors.messages import (
     Produced,
     ProducedBatch,
 )
-from barnabas.storage.records import Record, parse_header
+from barnabas.storage.records.batch import Record, parse_header
 from support.client_world import LOCAL, ClientWorld
 from support.producer_outcomes import Outcomes
 from support.producer_scene import ready, send, silence

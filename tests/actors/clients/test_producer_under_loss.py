@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from barnabas.actors.clients.commands import Close, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.clients.producer_callbacks import ProducerSettings
-from barnabas.storage.records import Record
+from barnabas.storage.records.batch import Record
 from support.client_world import ClientWorld
 from support.producer_outcomes import Outcomes
 

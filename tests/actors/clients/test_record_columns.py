@@ -9,7 +9,7 @@ from barnabas.actors.clients.accumulator import BATCH_OVERHEAD, Batch
 from barnabas.actors.clients.record_columns import RecordColumns, records_of, rows_of, size_of
 from barnabas.actors.kernel import Millis
 from barnabas.actors.messages import Partition, TopicId
-from barnabas.storage.records import RawRecord, decode_batch, encode_batch
+from barnabas.storage.records.batch import RawRecord, decode_batch, encode_batch
 
 FIELD = st.none() | st.binary(max_size=20)
 HEADERS = st.just(()) | st.lists(st.tuples(st.text(max_size=5), FIELD), max_size=2).map(tuple)

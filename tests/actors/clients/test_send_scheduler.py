@@ -6,7 +6,7 @@ from barnabas.actors.clients.commands import Flush, SendRecords
 from barnabas.actors.clients.send_scheduler import PACE, PATIENCE_MS
 from barnabas.actors.kernel import Incarnation, Message
 from barnabas.actors.messages import PeerGone, Produce, Produced
-from barnabas.storage.records import Record, parse_header
+from barnabas.storage.records.batch import Record, parse_header
 from support.client_world import ClientWorld
 from support.producer_scene import ready, send, silence
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.controller.broker_reachability import BrokerReachability
-from barnabas.actors.events import BrokerFencedEvent, BrokerUnfencedEvent
+from barnabas.actors.events.controller import BrokerFencedEvent, BrokerUnfencedEvent
 from barnabas.actors.kernel import Incarnation, Millis
 from barnabas.actors.messages import BrokerHeartbeat
 from barnabas.simulation.network import HostileNetwork, NetworkRates

@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.actors.controller.controller import BroadcastTimer, Controller
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.events import (
+from barnabas.actors.events.controller import (
     ControllerElected,
     ControllerResigned,
     IsrChanged,

@@ -11,7 +11,7 @@ import pytest
 from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.controller.controller import Controller
 from barnabas.actors.controller.snapshotting import Snapshots
-from barnabas.actors.events import MetadataLogTrimmed, MetadataSnapshotLoaded, MetadataSnapshotSkipped
+from barnabas.actors.events.controller import MetadataLogTrimmed, MetadataSnapshotLoaded, MetadataSnapshotSkipped
 from barnabas.actors.kernel import Message
 from barnabas.actors.messages import AlterConfigs
 from barnabas.actors.messages.admin import ConfigChange
@@ -20,8 +20,8 @@ from barnabas.actors.metadata.records import LeaderChanged, ProducerIdsTaken
 from barnabas.actors.metadata.snapshot import bases, path_of
 from barnabas.actors.quorum.log import LogBase
 from barnabas.simulation.machines import SNAPSHOT_RECORDS
-from barnabas.storage.disk import flush_now
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.interface import flush_now
+from barnabas.storage.disk.memory import MemoryDisk
 from support.cluster_world import Cluster
 from support.recording import OneVoter, Recording
 

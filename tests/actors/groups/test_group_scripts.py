@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.simulation.bugs import injected
+from barnabas.simulation.historic_bugs.bugs import injected
 from support.group_scripts import SCRIPTS, GroupRun
 from support.scripts import goes_another_way, play
 

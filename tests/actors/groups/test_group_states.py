@@ -14,7 +14,7 @@ from barnabas.actors.messages import DeleteGroup, DeleteOffsets, Partition, Topi
 from barnabas.actors.messages.coordinator_logs import TermBegan
 from barnabas.actors.messages.offsets import NewOffset
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
-from barnabas.storage.records import decode_batch
+from barnabas.storage.records.batch import decode_batch
 from support.classic_scene import RANGE, STICKY, Classic
 from support.group_scene import HOME, ORDERS, PENS, Scene
 

@@ -10,7 +10,7 @@ from functools import partial
 import pytest
 
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.group_events import GroupAssigned
+from barnabas.actors.events.groups import GroupAssigned
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages import (
     GroupHeartbeatDone,

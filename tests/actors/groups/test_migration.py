@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.group_events import GroupConverted, MemberGone
+from barnabas.actors.events.groups import GroupConverted, MemberGone
 from barnabas.actors.groups.consumer_protocol import assigned_partitions, encode_assignment, owned_partitions
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages import (
@@ -28,7 +28,7 @@ from barnabas.actors.messages import (
 )
 from barnabas.actors.messages.classic_groups import JoinProtocol, LeavingMember, SyncAssignment
 from barnabas.actors.messages.groups import GroupReply
-from barnabas.storage.records import decode_batch
+from barnabas.storage.records.batch import decode_batch
 from support.classic_scene import Classic, subscription
 from support.group_scene import ORDERS, Member, Scene
 

@@ -29,7 +29,7 @@ from barnabas.actors.metadata.records import (
     TopicDeleted,
 )
 from barnabas.actors.metadata.snapshot import KEPT, BadSnapshot, path_of, snapshot_files, write_snapshot
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
 
 T = TopicId("T" * 22)
 P = Partition(T, 0)

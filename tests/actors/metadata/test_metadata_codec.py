@@ -23,7 +23,7 @@ from barnabas.actors.metadata.records import (
     TopicCreated,
     TopicDeleted,
 )
-from barnabas.storage.records import InvalidBatch, Record, encode_batch
+from barnabas.storage.records.batch import InvalidBatch, Record, encode_batch
 
 T = TopicId("T" * 22)
 ALL: list[MetadataRecord] = [

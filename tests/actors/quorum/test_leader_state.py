@@ -11,7 +11,7 @@ from barnabas.actors.messages import METADATA, Fetch, Fetched, FetchPartition
 from barnabas.actors.quorum.config import RaftConfig
 from barnabas.actors.quorum.leader_state import LeaderState
 from barnabas.actors.quorum.log import LogBase
-from barnabas.storage.disk import Generation
+from barnabas.storage.disk.interface import Generation
 from support.logs import flush, grow, new_log
 from support.recording import Recording
 from support.voter_scene import VOTERS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.events import QuorumLeaderElected, QuorumLeaderResigned
+from barnabas.actors.events.controller import QuorumLeaderElected, QuorumLeaderResigned
 from barnabas.actors.messages import (
     METADATA,
     EndEpoch,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.actors.events import IsrChanged
+from barnabas.actors.events.controller import IsrChanged
 from barnabas.simulation.network import HostileNetwork, NetworkRates
 from support.cluster_world import NODES, Cluster, lost
 

@@ -5,7 +5,7 @@ import pytest
 from barnabas.actors.kernel import Payload
 from barnabas.actors.messages import Fetch, Partition, Produce, ProduceBatch
 from barnabas.actors.metadata.records import PartitionChanged
-from barnabas.storage.records import Record, encode_batch
+from barnabas.storage.records.batch import Record, encode_batch
 from support.script_world import TOPIC, WALL_MS, ScriptWorld
 
 ORDERS = Partition(TOPIC, 0)

@@ -18,8 +18,8 @@ from barnabas.actors.replication.fetch_sessions import FetchSessions, FetchSessi
 from barnabas.actors.replication.fetcher import Fetcher, FetcherTimer, RestTimer
 from barnabas.actors.replication.follower_role import FollowerRole
 from barnabas.actors.replication.leader_role import Divergence, LeaderRole
-from barnabas.storage.log import Log
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.log import Log
 from support.logs import P0, WALL_MS, batch, content, grow, new_log
 from support.recording import Recording
 

@@ -10,9 +10,9 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Payload
 from barnabas.actors.messages import FetchedPartition
 from barnabas.actors.replication.follower_role import FollowerRole
-from barnabas.storage.disk import Generation
-from barnabas.storage.log import Log
-from barnabas.storage.records import InvalidBatch
+from barnabas.storage.disk.interface import Generation
+from barnabas.storage.log.log import Log
+from barnabas.storage.records.batch import InvalidBatch
 from support.logs import P0, WALL_MS, batch, content, flush, grow, new_log
 
 

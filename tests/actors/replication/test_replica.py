@@ -5,8 +5,8 @@ from __future__ import annotations
 from barnabas.actors.kernel import Millis
 from barnabas.actors.messages import FetchPartition, IsrChange
 from barnabas.actors.replication.replica import PartitionLeaderRole, Replica
-from barnabas.storage.disk import Generation
-from barnabas.storage.log import Log
+from barnabas.storage.disk.interface import Generation
+from barnabas.storage.log.log import Log
 from support.logs import P0, flush, grow, new_log, state
 
 BROKER_EPOCHS = {1: 11, 2: 12, 3: 13}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.actors.broker_events import ExpiryPaused, LogStartMoved
+from barnabas.actors.events.broker import ExpiryPaused, LogStartMoved
 from barnabas.actors.metadata.broker_configs import RETENTION_CHECK
 from support.cluster_world import NODES, Cluster, lost
 

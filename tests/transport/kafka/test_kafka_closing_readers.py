@@ -19,7 +19,7 @@ import psutil
 import pytest
 
 from barnabas import Cluster
-from barnabas.cluster.process_registry import living
+from barnabas.cluster.directory.process_registry import living
 from barnabas.transport.kafka.messages import fetch
 from support.kafka_client import KafkaClient, batch
 

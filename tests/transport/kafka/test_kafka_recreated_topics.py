@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from barnabas import Cluster
-from barnabas.cluster.config import BrokerSettings, local
+from barnabas.cluster.config.loading import BrokerSettings, local
 from support.real_clusters import eventually
 
 Write = Callable[[str, list[bytes]], None]  # sends small batches, and waits for all acknowledgements

@@ -16,8 +16,8 @@ import pytest
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.partial_reads import CheckRecords
-from barnabas.cluster.process_registry import living
-from barnabas.storage.memory_disk import MemoryDisk
+from barnabas.cluster.directory.process_registry import living
+from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.transport.kafka.codec import Header
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import uuid_of

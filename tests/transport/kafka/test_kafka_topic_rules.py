@@ -12,7 +12,7 @@ from barnabas import Cluster
 from barnabas.actors.broker import writes
 from barnabas.actors.errors import ErrorCode
 from barnabas.client.errors import BarnabasError
-from barnabas.storage.records import (
+from barnabas.storage.records.batch import (
     COMPRESSIONS,
     GZIP,
     HEADER_SIZE,

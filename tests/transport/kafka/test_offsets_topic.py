@@ -15,7 +15,14 @@ from barnabas.actors.groups.records import Entry, OffsetKey, OffsetValue, encode
 from barnabas.actors.messages import Partition
 from barnabas.actors.messages.classic_groups import JoinProtocol
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
-from barnabas.storage.records import DELETE_HORIZON, HEADER_SIZE, decode_batch, iter_headers, parse_header, rebuild
+from barnabas.storage.records.batch import (
+    DELETE_HORIZON,
+    HEADER_SIZE,
+    decode_batch,
+    iter_headers,
+    parse_header,
+    rebuild,
+)
 from barnabas.storage.uuids import format_uuid
 from barnabas.transport.kafka.apis.fetch import TRANSLATED_AT_ONCE
 from barnabas.transport.kafka.messages.fetch import FetchPartition, FetchRequest, FetchTopic

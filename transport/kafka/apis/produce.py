@@ -12,8 +12,8 @@ from ....actors.errors import ErrorCode
 from ....actors.kernel import Millis, Payload
 from ....actors.messages import Partition, Produce, ProduceBatch, Produced, ProducedBatch, TopicId
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
-from ....storage.disk import Buffer
-from ....storage.records import HEADER_SIZE, ZSTD, parse_header
+from ....storage.disk.interface import Buffer
+from ....storage.records.batch import HEADER_SIZE, ZSTD, parse_header
 from ..messages.produce import (
     BatchIndexAndErrorMessage,
     LeaderIdAndEpoch,

@@ -7,8 +7,8 @@ import time
 from msgspec.structs import asdict, replace
 
 from ....actors.kernel import Millis
-from ....storage.disk import Buffer
-from ....storage.records import HEADER_SIZE, parse_header
+from ....storage.disk.interface import Buffer
+from ....storage.records.batch import HEADER_SIZE, parse_header
 from ..codec import write_response
 from ..connection import Connection
 from ..messages.fetch import FetchRequest

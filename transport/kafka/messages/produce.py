@@ -5,7 +5,7 @@ Written by tools/kafka_messages.py: do not edit.
 
 from __future__ import annotations
 
-from ....storage.disk import Buffer
+from ....storage.disk.interface import Buffer
 from ..wire import Reader, Schema, Writer
 
 KEY = 0

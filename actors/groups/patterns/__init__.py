@@ -1,0 +1,1 @@
+"""Matches topic names against the regular expressions that members subscribe to."""

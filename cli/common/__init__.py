@@ -1,0 +1,1 @@
+"""What several commands share: arguments, output, and the display of progress."""

@@ -1,0 +1,50 @@
+"""The options of `up` and `run` that describe a cluster without a cluster file."""
+
+import argparse
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ...cluster.config.shipped import CONFIGS
+from .arguments import Parser, WrongUsage, positive
+
+if TYPE_CHECKING:
+    from ...cluster.config.settings import ClusterConfig
+
+
+def add_cluster_options(parser: Parser) -> None:
+    parser.add_argument("--brokers", type=positive, metavar="N", help="the number of brokers (default: 3)")
+    parser.add_argument(
+        "--kafka",
+        type=positive,
+        metavar="PORT",
+        help="the port for Kafka clients; node N gets PORT + N - 1 (default: free ports)",
+    )
+    parser.add_argument("--chaos", action="store_true", help="allow all faults, and connect the nodes through a proxy")
+
+
+def named_config(arguments: argparse.Namespace) -> "ClusterConfig":
+    """Return the cluster that CONFIG or --brokers describes, or the default one. A file comes before a shipped name."""
+    from ...cluster.config.loading import MAX_BROKERS, default_config_path, load, local
+
+    name: str | None = arguments.config
+    if arguments.brokers is not None:
+        if name is not None:
+            raise WrongUsage("a cluster file lists its brokers: give either the file or --brokers")
+        if arguments.brokers > MAX_BROKERS:
+            raise WrongUsage(f"--brokers is {arguments.brokers}, expected at most {MAX_BROKERS}")
+        return local(arguments.brokers)
+    if name is None:
+        return load(default_config_path())
+    path = Path(name)
+    if name == path.stem and (not path.exists() or (path.is_dir() and (CONFIGS / f"{name}.toml").is_file())):
+        return load(default_config_path(name))
+    return load(name)
+
+
+def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":
+    """Apply --kafka and --chaos."""
+    from ...cluster.config.overrides import for_chaos, with_kafka_ports
+
+    if arguments.kafka is not None:
+        config = with_kafka_ports(config, arguments.kafka)
+    return for_chaos(config) if arguments.chaos else config

@@ -1,0 +1,1 @@
+"""What the blocking clients and those for asyncio share. Applications do not import from here."""

@@ -1,0 +1,124 @@
+"""Parses addresses of the form `tcp://HOST:PORT` (the scheme is optional), and chooses free ports."""
+
+import errno
+import ipaddress
+import re
+import socket
+from random import SystemRandom
+from typing import NamedTuple
+
+EXPECTED = '"HOST:PORT" or "tcp://HOST:PORT" with a port from 0 to 65535'
+
+PORTS = (10_240, 32_767)
+"""The range from which free ports are chosen, both ends included."""
+
+TRIES = 200
+
+_random = SystemRandom()  # with a fixed seed, parallel test workers would try the same ports
+
+_SHAPE = re.compile(r"(?:tcp://)?(?P<host>\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.*-]+):(?P<port>[0-9]{1,5})")
+
+
+class Endpoint(NamedTuple):
+    """A parsed address."""
+
+    host: str  # a name, an IPv4 address, or an IPv6 address in brackets
+    port: int  # 0 means a free port, chosen at start
+
+    def __str__(self) -> str:
+        return f"tcp://{self.host}:{self.port}"
+
+    @property
+    def plain(self) -> str:
+        """The address without its scheme: HOST:PORT."""
+        return f"{self.host}:{self.port}"
+
+    @property
+    def is_loopback(self) -> bool:
+        """Whether only this machine can reach the address. A name other than localhost may belong to any machine."""
+        address = self._ip()
+        return self.host == "localhost" if address is None else address.is_loopback
+
+    @property
+    def is_wildcard(self) -> bool:
+        """Whether the address means every interface. A node can listen there, but no client can connect to it."""
+        address = self._ip()
+        return self.host == "*" if address is None else address.is_unspecified
+
+    @property
+    def place(self) -> tuple[str, int]:
+        """A key that is equal for two endpoints if two sockets cannot listen on both."""
+        address = self._ip()
+        if address is None:
+            return ("127.0.0.1" if self.host == "localhost" else self.host.lower(), self.port)
+        return (address.compressed, self.port)
+
+    def _ip(self) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+        try:
+            return ipaddress.ip_address(self.host.strip("[]"))
+        except ValueError:
+            return None
+
+
+def parse_address(text: str) -> Endpoint | None:
+    """Parse an address, or return None if `text` is not one. `EXPECTED` describes the form."""
+    match = _SHAPE.fullmatch(text)
+    if match is None or int(match["port"]) > 65535:
+        return None
+    host = "localhost" if match["host"].lower() == "localhost" else match["host"]
+    return Endpoint(host, int(match["port"]))
+
+
+def free_ports(endpoints: list[Endpoint]) -> list[Endpoint]:
+    """Return the same endpoints, with each port 0 replaced by a port that was free a moment ago.
+
+    The function holds every chosen port until it returns, so no two are equal. Then it releases them: bind them soon.
+    Raises OSError if it finds no free port after many tries.
+    """
+    chosen: list[Endpoint] = []
+    held: list[socket.socket] = []
+    taken = {endpoint.port for endpoint in endpoints}
+    try:
+        for endpoint in endpoints:
+            port = endpoint.port
+            while port == 0 or (endpoint.port == 0 and port in taken):
+                listener = _listener(endpoint.host.strip("[]"))
+                held.append(listener)
+                port = int(listener.getsockname()[1])
+            taken.add(port)
+            chosen.append(Endpoint(endpoint.host, port))
+    finally:
+        for listener in held:
+            listener.close()
+    return chosen
+
+
+def is_taken(endpoint: Endpoint) -> bool:
+    """Whether another socket listens at this endpoint now. False if the system does not tell."""
+    host = endpoint.host.strip("[]")
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as trial:
+        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # ignore connections that have ended
+        try:
+            trial.bind((host, endpoint.port))
+        except OSError as error:
+            return error.errno == errno.EADDRINUSE
+    return False
+
+
+def _listener(host: str) -> socket.socket:
+    """Return a socket that is bound to a free port outside the range for outgoing connections.
+
+    The system gives outgoing connections ports from 32768 (Linux) or 49152 (macOS) on. If a node had such a port, any
+    outgoing connection could take the port while the node restarts, even a connection attempt to this node.
+    """
+    listener = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
+    for tries_left in reversed(range(TRIES)):
+        try:
+            listener.bind((host, _random.randint(*PORTS)))
+        except OSError:
+            if not tries_left:
+                listener.close()
+                raise
+        else:
+            break
+    return listener

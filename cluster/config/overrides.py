@@ -1,0 +1,94 @@
+"""Changes a configuration without a cluster file: for options of commands, fixtures and environment variables.
+
+Each function returns a configuration that is checked like a file, or raises ConfigError.
+"""
+
+from collections.abc import Mapping
+from difflib import get_close_matches
+
+import msgspec
+from msgspec.structs import fields, replace
+
+from .addresses import Endpoint
+from .rules import problems
+from .settings import BrokerSettings, ClusterConfig
+from .toml_files import ConfigError, expected_value
+
+_TOPIC_DEFAULTS = {
+    "default.replication.factor": "replication",
+    "log.retention.bytes": "retention_bytes",
+    "log.retention.ms": "retention_ms",
+    "log.roll.ms": "segment_ms",
+    "log.segment.bytes": "segment_bytes",
+    "message.max.bytes": "max_message_bytes",
+    "min.insync.replicas": "min_insync",
+    "num.partitions": "partitions",
+}
+
+BROKER_CONFIGS = {
+    **{name: ("topic_defaults", field) for name, field in _TOPIC_DEFAULTS.items()},
+    **{field.encode_name: ("broker", field.name) for field in fields(BrokerSettings)},
+    "group.consumer.session.timeout.ms": ("timing", "consumer_session_ms"),
+    "broker.session.timeout.ms": ("timing", "broker_session_ms"),
+    "replica.lag.time.max.ms": ("timing", "replica_lag_ms"),
+}
+"""Maps Kafka's name of a broker config to its table and field in the cluster file."""
+
+VARIABLES = {f"KAFKA_{name.upper().replace('.', '_')}": name for name in BROKER_CONFIGS}
+"""Maps the environment variables of Kafka's container images to these names."""
+
+
+def with_broker_configs(config: ClusterConfig, configs: Mapping[str, object]) -> ClusterConfig:
+    """Set broker configs by Kafka's names. Values may be text, as in `server.properties`."""
+    for name, given in configs.items():
+        if name not in BROKER_CONFIGS:
+            close = get_close_matches(str(name), BROKER_CONFIGS, n=1, cutoff=0.8)
+            advice = (
+                f"did you mean `{close[0]}`?" if close else f"expected one of: {', '.join(sorted(BROKER_CONFIGS))}."
+            )
+            raise ConfigError(f"unknown broker config `{name}`, {advice}")
+        table, key = BROKER_CONFIGS[name]
+        settings = getattr(config, table)
+        [kind] = (field.type for field in fields(settings) if field.name == key)
+        try:
+            value = msgspec.convert(given.strip() if isinstance(given, str) else given, kind, strict=False)
+        except (msgspec.ValidationError, UnicodeError):
+            raise ConfigError(f"`{name}` is {given!r}, expected {expected_value(kind)}.") from None
+        config = replace(config, **{table: replace(settings, **{key: value})})
+    return _checked(config)
+
+
+def with_variables(config: ClusterConfig, environment: Mapping[str, object]) -> ClusterConfig:
+    """Set the broker configs that have a variable in this environment, such as KAFKA_NUM_PARTITIONS."""
+    return with_broker_configs(
+        config, {VARIABLES[name]: environment[name] for name in environment if name in VARIABLES}
+    )
+
+
+def with_kafka_ports(config: ClusterConfig, first: int) -> ClusterConfig:
+    """Let the broker of node N serve Kafka clients at port `first` + N - 1."""
+    nodes = []
+    for node in config.nodes:
+        if node.is_broker:
+            port = first + node.id - 1
+            if not 0 < port < 65536:
+                raise ConfigError(f"node {node.id} would get the port {port}, expected a port from 1 to 65535.")
+            node = replace(node, kafka=Endpoint((node.kafka_endpoint or node.endpoint).host, port).plain)
+        nodes.append(node)
+    return _checked(replace(config, nodes=tuple(nodes)))
+
+
+def for_chaos(config: ClusterConfig) -> ClusterConfig:
+    """Allow every kind of fault: in the nodes, and on the links between them."""
+    return replace(config, cluster=replace(config.cluster, faults="allowed", links="proxied"))
+
+
+def in_one_directory(config: ClusterConfig) -> ClusterConfig:
+    """Put the data of every node into the cluster's data directory, so that a temporary cluster touches no other."""
+    return replace(config, nodes=tuple(replace(node, data=None) for node in config.nodes))
+
+
+def _checked(config: ClusterConfig) -> ClusterConfig:
+    for problem in problems(config):
+        raise ConfigError(problem.text.replace("on line {other}", "elsewhere in the cluster") + ".")
+    return config

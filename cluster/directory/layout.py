@@ -1,0 +1,141 @@
+"""Describes the data directory of a cluster: the names of its files, and the runtime file `DATA/cluster.json`.
+
+    formatted = read_formatted(Path("DATA"))   # None if no cluster was ever started there
+
+Every command that looks for a cluster imports this module, so it imports nothing that only nodes need. `formatting`
+creates and checks the directories.
+"""
+
+import os
+from collections.abc import Collection
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from ..config.link_ports import LinkPorts
+from ..config.ports import asked_again
+from ..config.settings import ClusterConfig, NodeConfig
+
+RUNTIME_FILE = "cluster.json"
+LOG_FILE = "node.log"
+LINKS_LOG = "links.log"
+EVENTS_FILE = "events.jsonl"
+OLD_EVENTS_FILE = "events.1.jsonl"
+LEVEL = 1  # the format version of the runtime file
+
+
+class ClusterRefused(Exception):
+    """A cluster cannot be started or found. The message is one sentence that says what to do next."""
+
+
+class LostDirectory(ClusterRefused):
+    """The data directory of a controller is lost, and with it the record of the controller's votes."""
+
+
+class PortsTaken(ClusterRefused):
+    """Another program has taken a port that was free a moment ago. The cluster file does not ask for this port, so the
+    caller can choose another one.
+    """
+
+
+class Listener(NamedTuple):
+    """A port of a broker for Kafka clients. Both addresses are "HOST:PORT"."""
+
+    name: str
+    address: str
+    advertised: str
+
+
+class FormattedCluster(msgspec.Struct, frozen=True):
+    """The content of `DATA/cluster.json`: a cluster whose data directories were checked."""
+
+    cluster_id: str
+    config: ClusterConfig  # has all ports, and an absolute data directory
+    directories: dict[int, str]  # node id -> directory id
+    level: int = LEVEL
+    here: tuple[int, ...] | None = None  # nodes formatted one by one by `standalone_node`; None: `up` formatted all
+    links: LinkPorts | None = None  # None: nodes connect to each other directly
+    free: tuple[str, ...] = ()  # addresses with automatically chosen ports; another start may choose others
+
+    @property
+    def directory(self) -> Path:
+        return Path(self.config.cluster.data)
+
+    @property
+    def asked(self) -> ClusterConfig:
+        """The configuration before free ports were chosen: port 0 for each port that the cluster file does not name."""
+        return asked_again(self.config, self.free)
+
+    @property
+    def bootstrap(self) -> str:
+        """The addresses of all brokers, to which the clients of `barnabas.client` connect first."""
+        return ",".join(node.address.removeprefix("tcp://") for node in self.config.brokers)
+
+    @property
+    def kafka(self) -> str:
+        """The bootstrap servers for Kafka clients: every broker that serves them. Empty if no broker does."""
+        places = [node.kafka_advertised for node in self.config.brokers]
+        return ",".join(place for place in places if place is not None)
+
+    def listeners_of(self, node: NodeConfig) -> tuple[Listener, ...]:
+        """Return the node's listeners. PLAINTEXT is Kafka's name for one without encryption and authentication."""
+        advertised = node.kafka_advertised
+        return () if advertised is None else (Listener("PLAINTEXT", node.kafka, advertised),)
+
+
+def read_formatted(directory: Path) -> FormattedCluster | None:
+    """Return the cluster that was last started from this data directory, or None if there is none."""
+    path = directory.absolute() / RUNTIME_FILE
+    try:
+        data = path.read_bytes()
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except OSError as error:
+        raise ClusterRefused(f"{path}: {(error.strerror or 'unreadable').lower()}, expected to read it.") from None
+    try:
+        formatted = msgspec.json.decode(data, type=FormattedCluster)
+    except msgspec.MsgspecError as error:
+        raise ClusterRefused(
+            f"{path} is not a runtime file of this version ({error}): restore it, or remove it and start the cluster "
+            "with its configuration."
+        ) from None
+    if formatted.level != LEVEL:
+        raise ClusterRefused(f"{path} has level {formatted.level}, this version knows {LEVEL}: use a newer version.")
+    moved = str(directory.absolute())  # the user may have moved the whole directory
+    return replace(formatted, config=formatted.config.with_data(moved))
+
+
+def write_formatted(formatted: FormattedCluster) -> None:
+    """Write the runtime file of the cluster, `DATA/cluster.json`."""
+    data = msgspec.json.format(msgspec.json.encode(formatted)) + b"\n"
+    _write(formatted.directory / RUNTIME_FILE, data)
+
+
+def _write(path: Path, data: bytes) -> None:
+    """Replace the file atomically: after a crash it has either the old or the new content."""
+    temporary = path.with_name(f"{path.name}.new")
+    try:
+        with temporary.open("wb") as file:
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        temporary.replace(path)
+    except OSError as error:
+        reason = (error.strerror or "unwritable").lower()
+        raise ClusterRefused(f"{path} cannot be written: {reason}; choose another data directory.") from None
+
+
+def known_node(formatted: FormattedCluster, node: int) -> NodeConfig:
+    """Return the configuration of a node. Raises ClusterRefused if the cluster does not have this node."""
+    for found in formatted.config.nodes:
+        if found.id == node:
+            return found
+    every = nodes_in_words([found.id for found in formatted.config.nodes])
+    raise ClusterRefused(f"there is no node {node} in the cluster in {formatted.directory}: it has {every}.")
+
+
+def nodes_in_words(nodes: Collection[int]) -> str:
+    names = [str(node) for node in sorted(nodes)]
+    return f"node {names[0]}" if len(names) == 1 else f"nodes {', '.join(names[:-1])} and {names[-1]}"

@@ -1,0 +1,1 @@
+"""Injects faults into a running cluster: into processes, disks, clocks, links and Kafka requests."""

@@ -1,0 +1,1 @@
+"""A proxy between the nodes, which can cut, delay and reset their connections."""

@@ -1,0 +1,1 @@
+"""Starts, supervises, restarts and stops the nodes of a cluster."""

@@ -1,0 +1,104 @@
+"""Adds brokers to a running cluster, and removes them.
+
+    formatted = added(find(DATA), [another(formatted)])      # then start the new broker
+    removed(DATA, 4, cluster_id)                             # after the cluster has unregistered the broker
+
+Only brokers can be added or removed: the controllers of a cluster are its voters, which stay the same. This module
+changes `DATA/cluster.json`, the identities of data directories, and the processes that run. The controllers decide
+which partitions move.
+"""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from ...storage.checkpoint import DirectoryIdentity
+from ..config.ports import free_addresses
+from ..config.settings import ClusterConfig, NodeConfig
+from ..directory.formatting import check_directory, identity_in, make_identity, new_id
+from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
+from ..directory.process_registry import STOP_PATIENCE, living, terminate
+
+
+def another(formatted: FormattedCluster, node_id: int | None = None, rack: str | None = None) -> NodeConfig:
+    """Return the configuration of one more broker, on free ports of this machine."""
+    taken = [node.id for node in formatted.config.nodes]
+    return NodeConfig(id=max(taken) + 1 if node_id is None else node_id, actors=("broker",), rack=rack)
+
+
+def newcomers(formatted: FormattedCluster, config: ClusterConfig) -> list[NodeConfig]:
+    """Return the nodes of a file that the cluster does not have. Raises ClusterRefused if there are none."""
+    taken = {node.id for node in formatted.config.nodes}
+    nodes = [node for node in config.nodes if node.id not in taken]
+    if not nodes:
+        raise ClusterRefused("the file has no new node: give the new node an id that the cluster does not use yet.")
+    return nodes
+
+
+def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> FormattedCluster:
+    """Create the directories of new nodes, choose their ports, and add them to the cluster. Start them afterwards."""
+    if formatted.links is not None:
+        raise ClusterRefused(
+            "the nodes of this cluster speak to each other through a proxy, which cannot add a node while it runs: "
+            'stop the cluster, add the node to its file, and start it, or do without `links = "proxied"`.'
+        )
+    voters = tuple(sorted(node.id for node in formatted.config.controllers))
+    directories = dict(formatted.directories)
+    for node in nodes:
+        if any(node.id == other.id for other in formatted.config.nodes):
+            raise ClusterRefused(f"the cluster already has a node {node.id}: choose another id.")
+        if node.is_controller:
+            raise ClusterRefused(
+                f"node {node.id} would be a controller, but the controllers of a cluster cannot change: make it a "
+                'broker only, with `actors = ["broker"]`.'
+            )
+        directory = formatted.config.data_of(node)
+        identity = identity_in(node, directory)
+        check_directory(node, directory, identity, formatted.cluster_id, voters, None)
+        if identity is None:
+            identity = DirectoryIdentity(formatted.cluster_id, node.id, new_id(), voters)
+            make_identity(directory, identity)
+        directories[node.id] = identity.directory_id
+    asked = replace(formatted.config, nodes=(*formatted.config.nodes, *nodes))
+    config = asked.with_ports()
+    free = (*formatted.free, *free_addresses(asked, config))
+    grown = replace(formatted, config=config, directories=directories, free=free)
+    write_formatted(grown)
+    return grown
+
+
+def stopped(directory: Path, node_id: int, cluster_id: str) -> bool:
+    """End the process of a broker if it runs from this directory, and return whether it did.
+
+    Raises ClusterRefused if the node is a controller too.
+    """
+    formatted = _here(directory, node_id, cluster_id)
+    if formatted is None:
+        return False
+    running = [process for process in living(formatted.directory) if process.node == node_id]
+    if running and formatted.config.node(node_id).is_controller:
+        raise ClusterRefused(
+            f"node {node_id} also runs a controller, and the controllers of a cluster cannot change: its broker has no "
+            "replicas, but stays in the cluster."
+        )
+    terminate(running, STOP_PATIENCE)
+    return bool(running)
+
+
+def removed(directory: Path, node_id: int, cluster_id: str) -> None:
+    """Remove a broker from `cluster.json` after the cluster has unregistered it. Its files stay."""
+    formatted = _here(directory, node_id, cluster_id)
+    if formatted is None or formatted.config.node(node_id).is_controller:
+        return
+    nodes = tuple(node for node in formatted.config.nodes if node.id != node_id)
+    directories = {node: known for node, known in formatted.directories.items() if node != node_id}
+    write_formatted(replace(formatted, config=replace(formatted.config, nodes=nodes), directories=directories))
+
+
+def _here(directory: Path, node_id: int, cluster_id: str) -> FormattedCluster | None:
+    """Return the cluster in this directory, or None if it has another cluster id or does not have this node."""
+    formatted = read_formatted(directory)
+    if formatted is None or formatted.cluster_id != cluster_id:
+        return None
+    return formatted if any(node.id == node_id for node in formatted.config.nodes) else None

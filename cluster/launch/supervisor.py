@@ -1,0 +1,231 @@
+"""Starts and stops the processes of a cluster.
+
+    formatted = prepare(config)                # checks identities and chooses ports; refuses a running cluster
+    start_links(formatted, launcher)           # starts the proxy between the nodes, if the cluster has one
+    start(formatted, launcher)                 # starts all nodes, see `startup`
+    stop(directory)                            # SIGTERM, then SIGKILL; on return no process is alive
+
+The launcher is a `ForkServer`, or a `RemoteLauncher` in a process that cannot fork safely.
+"""
+
+import os
+import select
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TypeVar
+from weakref import WeakSet
+
+import msgspec
+
+from ..config.link_ports import LINKS
+from ..config.settings import ClusterConfig
+from ..directory.formatting import format_cluster
+from ..directory.layout import LINKS_LOG, ClusterRefused, FormattedCluster, PortsTaken, read_formatted
+from ..directory.process_registry import (
+    STOP_PATIENCE,
+    NodeProcess,
+    forget,
+    forget_control,
+    kill,
+    links_of,
+    living,
+    mark_stopping,
+    supervisor_of,
+    terminate,
+    wait_gone,
+)
+from ..node.reports import NodeReport
+from .startup import Launching
+
+START_TIMEOUT = 30.0
+CLOSE_PATIENCE = 30.0  # for a launcher that deletes nothing more and does not end
+PORT_TRIES = 5
+SUPERVISOR_PATIENCE = 1.0
+
+
+_T = TypeVar("_T")
+
+
+_remote: "WeakSet[RemoteLauncher]" = WeakSet()
+
+
+def _let_go() -> None:
+    """Release the launchers of the parent in a forked child. A launcher ends its nodes when its input closes, and a
+    child that keeps this input open would keep the nodes alive.
+    """
+    for launcher in _remote:
+        launcher.let_go()
+
+
+os.register_at_fork(after_in_child=_let_go)
+
+
+class RemoteLauncher:
+    """A launcher in a separate process, which has no threads. The nodes end when this object is closed, or when this
+    process ends.
+
+    With `temporary`, the launcher then also removes the data directory.
+    """
+
+    def __init__(self, directory: Path, *, temporary: bool = False) -> None:
+        command = [sys.executable, "-m", "barnabas.cluster.launch.fork_server", str(directory)]
+        self._process = subprocess.Popen(
+            [*command, "temporary"] if temporary else command,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            start_new_session=True,
+        )
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        self._commands = self._process.stdin.fileno()
+        _remote.add(self)
+        self._answers = self._process.stdout.fileno()
+        self._rest = b""
+        self._waiting: list[NodeReport] = []
+
+    def start(self, node: int) -> int:
+        os.write(self._commands, f"start {node}\n".encode())
+        deadline = time.monotonic() + START_TIMEOUT
+        kept: list[NodeReport] = []
+        while time.monotonic() < deadline:
+            for report in self.reports(1.0):
+                if report.kind == "started" and report.node == node:
+                    # Earlier reports about this node are about an earlier process: drop them.
+                    self._waiting = [other for other in kept if other.node != node] + self._waiting
+                    return report.pid
+                kept.append(report)
+        raise ClusterRefused(f"node {node} was not started within {START_TIMEOUT:g} s: is the machine overloaded?")
+
+    def reports(self, timeout: float | None = None) -> Iterator[NodeReport]:
+        if not self._waiting and select.select([self._answers], [], [], timeout)[0]:
+            data = os.read(self._answers, 1 << 16)
+            if not data:
+                raise ClusterRefused("the launcher of this cluster has ended, and its nodes with it: start it again.")
+            *lines, self._rest = (self._rest + data).split(b"\n")
+            self._waiting += [msgspec.json.decode(line, type=NodeReport) for line in lines]
+        while self._waiting:
+            yield self._waiting.pop(0)
+
+    def let_go(self) -> None:
+        """Release this launcher in a forked child, because it belongs to the parent."""
+        assert self._process.stdin is not None
+        self._process.stdin.close()
+        self._process.returncode = 0  # otherwise Popen warns about a process that is not our child
+
+    def close(self) -> None:
+        """End all nodes that are still running, and return when none is alive and a temporary directory is removed."""
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        self._process.stdin.close()
+        while select.select([self._answers], [], [], CLOSE_PATIENCE)[0] and os.read(self._answers, 1 << 16):
+            pass  # it still deletes directories
+        self._process.wait(CLOSE_PATIENCE)
+        self._process.stdout.close()
+
+
+def prepare(config: ClusterConfig) -> FormattedCluster:
+    """Format the cluster on the disk, so that it can be started. Raises ClusterRefused if it is running or cannot
+    start.
+    """
+    directory = Path(config.cluster.data).absolute()
+    running = living(directory)
+    supervisor = supervisor_of(directory)
+    if running or supervisor is not None:
+        who = pids(running) or f"process {supervisor.pid if supervisor else 0} is about to start its nodes again"
+        raise ClusterRefused(
+            f"the cluster in {directory} is running already ({who}): stop it with `barnabas down --data "
+            f"{config.cluster.data}` first, or choose another data directory."
+        )
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        reason = (error.strerror or "impossible").lower()
+        raise ClusterRefused(f"the data directory {directory} cannot be made: {reason}; choose another one.") from None
+    end_links(directory)  # the proxy stays alive if all nodes were killed
+    forget(directory)
+    forget_control(directory)
+    return format_cluster(config)
+
+
+def choosing_ports(attempt: Callable[[], _T]) -> _T:
+    """Call `attempt`, which prepares and starts a cluster. Call it again with new ports if another program takes a free
+    port.
+    """
+    for _ in range(PORT_TRIES - 1):
+        with suppress(PortsTaken):
+            return attempt()
+    return attempt()
+
+
+def start_links(formatted: FormattedCluster, launcher: Launching) -> None:
+    """Start the proxy between the nodes if this cluster needs one and has none running. Return when it listens."""
+    if formatted.links is None or links_of(formatted.directory) is not None:
+        return
+    pid = launcher.start(LINKS)
+    deadline = time.monotonic() + START_TIMEOUT
+    while (rest := deadline - time.monotonic()) > 0:
+        for report in launcher.reports(rest):
+            if report.node != LINKS:
+                continue
+            if report.kind == "listening":
+                return
+            if report.kind == "failed":
+                raise PortsTaken(report.text) if report.taken else ClusterRefused(report.text)
+            if report.kind == "ended" and report.pid == pid:
+                how, log = report.text or "in good order", formatted.directory / LINKS_LOG
+                raise ClusterRefused(f"the proxy of the links ended while it started ({how}): see {log}.")
+    raise ClusterRefused(f"the proxy of the links does not listen after {START_TIMEOUT:g} s: start the cluster again.")
+
+
+def end_links(directory: Path) -> None:
+    """Kill the proxy between the nodes, if there is one. It has no data to lose."""
+    links = links_of(directory)
+    if links is not None:
+        kill([links])
+
+
+def stop(directory: Path, patience: float = STOP_PATIENCE) -> tuple[list[NodeProcess], list[NodeProcess]]:
+    """End every process of the cluster. Return the nodes that were running, and those of them that had to be killed."""
+    formatted = read_formatted(directory)
+    supervisor = supervisor_of(directory)
+    if supervisor is not None:
+        mark_stopping(directory)
+    running = living(directory)
+    stubborn = stop_nodes(formatted, running, patience)
+    if supervisor is not None and supervisor.pid != os.getpid():
+        # The supervisor ends with the last node. If it is waiting to restart a node, it ends on SIGTERM.
+        if wait_gone([supervisor], SUPERVISOR_PATIENCE):
+            terminate([supervisor], patience)
+        terminate(living(directory), patience)
+    end_links(directory)
+    forget(directory)
+    return running, stubborn
+
+
+def stop_nodes(
+    formatted: FormattedCluster | None, running: Sequence[NodeProcess], patience: float
+) -> list[NodeProcess]:
+    """Stop nodes, and return those that had to be killed. Clients stop first, while they can still write and commit."""
+    clients = () if formatted is None else formatted.config.client_ids
+    stubborn = terminate([process for process in running if process.node in clients], patience)
+    return stubborn + terminate(running, patience, can_elect(formatted))
+
+
+def can_elect(formatted: FormattedCluster | None) -> Callable[[Sequence[NodeProcess]], bool]:
+    """Return a function that says whether the remaining nodes can elect a controller, and with it partition leaders."""
+    voters = [] if formatted is None else [node.id for node in formatted.config.controllers]
+    return lambda left: enough([process.node for process in left], voters)
+
+
+def enough(left: Collection[int], voters: Collection[int]) -> bool:
+    """Whether the nodes in `left` include a majority of the voters."""
+    return len(set(voters) & set(left)) * 2 > len(voters)
+
+
+def pids(processes: Collection[NodeProcess]) -> str:
+    """List nodes with their process ids, for a message."""
+    return ", ".join(f"node {process.node} is process {process.pid}" for process in processes)

@@ -1,0 +1,221 @@
+"""Builds a node from its actors. Only this module names the actor classes.
+
+From a formatted cluster and the id of a node, it creates the actors of that node, their configurations, and the
+addresses at which they find each other. A node has a `controller`, a `broker`, or both; `workloads` runs producers and
+consumers. Every node has `events`, which remembers its newest events.
+
+Next to a broker runs the group coordinator, `groups`. It manages the groups whose partition of `__consumer_offsets`
+this broker leads. If the broker serves Kafka clients, `gateway` forwards their admin requests to the controllers. These
+names are part of the actors' addresses.
+"""
+
+import os
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from random import Random
+from typing import NamedTuple
+
+from ...actors.broker.broker import Broker, BrokerConfig
+from ...actors.clients.forwarding_admin import ForwardingAdmin
+from ...actors.controller.controller import Controller, ControllerConfig
+from ...actors.event_feed import EventFeed
+from ...actors.groups.group_coordinator import GroupCoordinator
+from ...actors.groups.settings import GroupCoordinatorSettings
+from ...actors.kernel import Actor, Incarnation
+from ...actors.metadata.broker_configs import DEFINITIONS as BROKER_CONFIGS
+from ...actors.node import Node
+from ...actors.quorum.raft import Raft, RaftConfig, Voter
+from ...actors.time_keeper import TimeKeeper
+from ...storage.disk.interface import Disk
+from ...transport.kafka.limits import Limits
+from ...transport.kafka.listener import KafkaListener
+from ...transport.kafka.listener_group import ListenerGroup
+from ...transport.kafka.metadata_view import MetadataView
+from ...transport.kafka.request_context import ForwardingCallbacks
+from ..config.settings import BrokerSettings, ClusterConfig, NodeConfig, TopicDefaults, dotted
+from ..directory.layout import FormattedCluster
+from ..directory.moved_addresses import is_copy
+from ..faults.disk_and_clock import REQUESTS, RULES, allowed, control_directory
+from ..faults.time_control import TimeFile
+
+BROKER = "broker"
+CONTROLLER = "controller"
+GROUPS = "groups"
+EVENTS = "events"
+GATEWAY = "gateway"
+TIME = "time"
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+
+
+class NodeEndpoints(NamedTuple):
+    """The addresses that the sockets of one node bind or connect to."""
+
+    bind: str
+    broadcast: str | None  # None: the node has no controller, so it broadcasts nothing
+    subscribe: tuple[str, ...]  # the broadcasts of all controllers; empty without a broker
+    watch: tuple[str, ...]  # the nodes whose crash this node must notice at once
+
+
+def node_endpoints(config: ClusterConfig, node: NodeConfig) -> NodeEndpoints:
+    """Return the endpoints of one node. A controller watches all other nodes; a broker gets news of them from the
+    controllers.
+    """
+    others = tuple(other.address for other in config.nodes if other.id != node.id and not other.is_client)
+    return NodeEndpoints(
+        bind=node.address,
+        broadcast=node.broadcast if node.is_controller else None,
+        subscribe=tuple(other.broadcast for other in config.controllers) if node.is_broker else (),
+        watch=others if node.is_controller else (),
+    )
+
+
+MakeNode = Callable[[str, Incarnation, Disk, Random, dict[str, Actor]], Node]
+"""Creates the node: `Node`, or a function that returns an instance of a subclass."""
+
+
+def assemble(
+    formatted: FormattedCluster, node_id: int, disk: Disk, make: MakeNode = Node, earlier: Iterable[bytes] = ()
+) -> Node:
+    """Build a node with a new incarnation, but do not start it. `earlier` has the last lines of its event file."""
+    seed = int.from_bytes(os.urandom(16))
+    incarnation = Incarnation(int.from_bytes(os.urandom(8)) >> 2 | 1)
+    node = formatted.config.node(node_id)
+    made = {**actors(formatted, node, boot_id()), EVENTS: EventFeed(earlier)}
+    if allowed(formatted):
+        made[TIME] = _time_keeper(formatted, node_id, made.get(GROUPS))
+    return make(node.address, incarnation, disk, Random(seed), made)
+
+
+def _time_keeper(formatted: FormattedCluster, node_id: int, groups: Actor | None) -> TimeKeeper:
+    settled = groups.settled if isinstance(groups, GroupCoordinator) else lambda: True
+    source = TimeFile(control_directory(formatted), node_id, settled)
+    return TimeKeeper(node_id, source, has_broker=groups is not None)
+
+
+def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str, Actor]:
+    """Create the actors of one node, the controller first, because a broker registers as soon as it starts."""
+    found: dict[str, Actor] = {}
+    if node.is_controller:
+        found[CONTROLLER] = Controller(controller_config(formatted, node), Raft(raft_config(formatted, node)))
+    if node.is_broker:
+        found[BROKER] = Broker(broker_config(formatted, node, boot))
+        found[GROUPS] = GroupCoordinator(group_settings(formatted))
+    if node.kafka_endpoint is not None:
+        found[GATEWAY] = ForwardingAdmin(node.address, ForwardingCallbacks())
+    return found
+
+
+def kafka_listener(
+    formatted: FormattedCluster, node_id: int, made: Node, log: Callable[[str], None]
+) -> KafkaListener | ListenerGroup | None:
+    """Create the listener for Kafka clients of an assembled node, or return None if the node does not serve them."""
+    node = formatted.config.node(node_id)
+    broker = made.actors.get(BROKER)
+    if node.kafka_endpoint is None or not isinstance(broker, Broker):
+        return None
+    settings = formatted.config.broker
+    known = set(Limits.__struct_fields__)
+    limits = Limits(**{field: getattr(settings, field) for field in settings.__struct_fields__ if field in known})
+    directory = str(formatted.config.data_of(node))
+    listeners = [
+        KafkaListener(
+            address,
+            MetadataView(broker, node_id, formatted.cluster_id, name, directory),
+            limits,
+            log,
+            native_port=node.endpoint.port,
+        )
+        for name, address, _ in formatted.listeners_of(node)
+    ]
+    if allowed(formatted):
+        from ...transport.kafka.faults.interceptor import Interceptor
+        from ...transport.kafka.faults.request_log import RequestLog
+        from ...transport.kafka.faults.rules import FaultRules
+
+        shared = control_directory(formatted)
+        requests = RequestLog(shared / REQUESTS, node_id)
+        for listener in listeners:
+            listener.interceptor = Interceptor(node_id, listener.view, FaultRules(shared / RULES), requests)
+    return listeners[0] if len(listeners) == 1 else ListenerGroup(listeners)
+
+
+def raft_config(formatted: FormattedCluster, node: NodeConfig) -> RaftConfig:
+    config = formatted.config
+    return RaftConfig(
+        id=node.id,
+        cluster_id=formatted.cluster_id,
+        directory_id=formatted.directories[node.id],
+        voters={voter.id: Voter(voter.address, formatted.directories[voter.id]) for voter in config.controllers},
+        election_min_ms=config.timing.election_timeout_min_ms,
+        fetch_timeout_ms=config.timing.quorum_fetch_timeout_ms,
+        pre_vote_at_start=is_copy(formatted),
+        election_max_ms=config.timing.election_timeout_max_ms,
+        fetch_wait_ms=config.timing.fetch_wait_ms,
+    )
+
+
+def controller_config(formatted: FormattedCluster, node: NodeConfig) -> ControllerConfig:
+    config = formatted.config
+    return ControllerConfig(
+        id=node.id,
+        cluster_id=formatted.cluster_id,
+        voters={voter.id: voter.address for voter in config.controllers},
+        broadcasts={voter.id: voter.broadcast for voter in config.controllers},
+        session_ms=config.timing.broker_session_ms,
+        heartbeat_ms=config.timing.broadcast_heartbeat_ms,
+        default_partitions=config.topic_defaults.partitions,
+        default_replication=config.replication,
+        default_configs=topic_configs(config.topic_defaults, config.min_insync),
+    )
+
+
+def broker_config(formatted: FormattedCluster, node: NodeConfig, boot: str) -> BrokerConfig:
+    config = formatted.config
+    return BrokerConfig(
+        id=node.id,
+        cluster_id=formatted.cluster_id,
+        directory_id=formatted.directories[node.id],
+        controllers={voter.id: voter.address for voter in config.controllers},
+        broadcasts=tuple(voter.broadcast for voter in config.controllers),
+        rack=node.rack or "",
+        listeners={listener.name: listener.advertised for listener in formatted.listeners_of(node)},
+        boot_id=boot,
+        heartbeat_ms=config.timing.broker_heartbeat_ms,
+        lease_ms=config.timing.broker_lease_ms,
+        replica_lag_ms=config.timing.replica_lag_ms,
+        fetch_wait_ms=config.timing.fetch_wait_ms,
+        static_configs=static_configs(config.broker),
+        coordinators=(GROUPS,),
+    )
+
+
+def static_configs(settings: BrokerSettings) -> dict[str, str]:
+    """The settings in the cluster file that may be altered while brokers run."""
+    values = {dotted(field): str(getattr(settings, field)) for field in settings.__struct_fields__}
+    return {name: value for name, value in values.items() if name in BROKER_CONFIGS}
+
+
+def group_settings(formatted: FormattedCluster) -> GroupCoordinatorSettings:
+    timing = formatted.config.timing
+    return GroupCoordinatorSettings(session_ms=timing.consumer_session_ms, grace_ms=timing.consumer_grace_ms)
+
+
+def topic_configs(defaults: TopicDefaults, min_insync: int) -> dict[str, str]:
+    """Return the defaults of new topics under Kafka's config names."""
+    return {
+        "durability": defaults.durability,
+        "max.message.bytes": str(defaults.max_message_bytes),
+        "min.insync.replicas": str(min_insync),
+        "retention.bytes": str(defaults.retention_bytes),
+        "retention.ms": str(defaults.retention_ms),
+        "segment.bytes": str(defaults.segment_bytes),
+        "segment.ms": str(defaults.segment_ms),
+    }
+
+
+def boot_id() -> str:
+    """Return an id that changes at each boot of this machine, or an empty string if the system has none."""
+    try:
+        return _BOOT_ID.read_text("ascii").strip()
+    except OSError:
+        return ""

@@ -1,0 +1,253 @@
+"""Runs one node as a process, from the fork to its exit code.
+
+The process locks its data directory, and writes a log file and an event file. It tells its launcher that it listens,
+that a broker serves, or, in one sentence, why this node cannot start.
+"""
+
+import gc
+import os
+import signal
+import sys
+import time
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ...actors.broker.broker import Stop
+from ...actors.event_feed import REMEMBERED, EventLogged
+from ...actors.events.controller import BrokerUnfencedEvent
+from ...actors.events.node import FaultsInjected
+from ...actors.kernel import Address, Event, address
+from ...actors.node import Node
+from ...storage.checkpoint import ForeignDirectory
+from ...storage.disk.flush import System
+from ...storage.disk.interface import StorageError
+from ...storage.disk.real import RealDisk
+from ...transport.errors import PortTaken, TransportError
+from ...transport.node_loop import GRACEFUL, Ended, Ending, NodeLoop
+from ..config.link_ports import LINKS, dialled
+from ..directory.event_file import EventFile
+from ..directory.format_migration import migrate
+from ..directory.formatting import claim_directory
+from ..directory.layout import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
+from ..directory.moved_addresses import moved_addresses
+from ..directory.process_registry import forget_failure, record_failure
+from ..directory.rotating_log import RotatingLog
+from ..faults.disk_and_clock import FAULTS_FILE, InjectionWatcher, allowed
+from .allocator import keep_freed_memory
+from .assembly import BROKER, EVENTS, assemble, kafka_listener, node_endpoints
+from .reports import NodeReport, ReportChannel
+from .start_progress import StartProgress
+
+if TYPE_CHECKING:
+    from ..workloads.runner import WorkloadRunner
+
+RESERVE = 64 << 20
+"""Free bytes of each file system that are kept for metadata and offsets. Below this limit, brokers refuse records."""
+
+GC_THRESHOLDS = (50_000, 20, 20)
+"""A node creates many objects that live long, and few of them are in cycles. With Python's default thresholds, a node
+that reads a decision about thousands of partitions spends half of the time in the garbage collector, which walks
+through all objects again and again.
+"""
+
+
+def run_forked(formatted: FormattedCluster, which: int, channel: ReportChannel) -> int:
+    """Run one node, or the proxy between the nodes, in a forked process. Return the exit code."""
+    if which != LINKS:
+        return run_node(formatted, which, channel)
+    from .links_process import run_links
+
+    return run_links(formatted, channel, _to_log(formatted.directory / LINKS_LOG))
+
+
+def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, *, foreground: bool = False) -> int:
+    """Run a node until it is told to stop, and return its exit code. Call this function once, in a separate process.
+
+    In the foreground, the node writes its log to standard error, and Ctrl-C stops it too. If a shell has started it in
+    the background, SIGINT is ignored, and Ctrl-C does not stop it.
+    """
+    node = formatted.config.node(node_id)
+    directory = formatted.config.data_of(node)
+    forget_failure(formatted.directory, node_id)
+    say: Callable[[str], None] = _say
+
+    def failed(sentence: str, taken: str = "") -> int:
+        say(sentence)
+        record_failure(formatted.directory, node_id, sentence)
+        channel.tell(NodeReport("failed", node_id, sentence, taken=taken))
+        return 1
+
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+        if not foreground:
+            say = _to_log(directory / LOG_FILE)
+    except OSError as error:
+        reason = (error.strerror or "impossible").lower()
+        return failed(
+            f"node {node_id} cannot start: its data directory {directory} cannot be written: {reason}; mount its disk, "
+            f"then `barnabas restart {node_id}`"
+        )
+    gc.freeze()  # imported modules stay in memory that is shared with the launcher
+    gc.set_threshold(*GC_THRESHOLDS)
+    keep_freed_memory()
+    say(f"node {node_id} starts as process {os.getpid()} at {node.address}")
+    interruptible = foreground and signal.getsignal(signal.SIGINT) is not signal.SIG_IGN
+    try:
+        endings = (signal.SIGTERM, *(signal.SIGINT,) * interruptible)
+        ended = _live(formatted, node_id, directory, channel, endings, say)
+    except TransportError as error:
+        sentence = f"node {node_id} cannot start: {error}: stop what listens there, or give the node another address"
+        return failed(sentence, error.address if isinstance(error, PortTaken) else "")
+    except (StorageError, ForeignDirectory, ClusterRefused) as error:
+        return failed(f"node {node_id} cannot start: {error}")
+    if ended.how not in (Ending.CLOSED, Ending.STOPPED):
+        return failed(f"node {node_id} died: {ended.reason}")
+    say(f"node {node_id} ends: {ended.reason}")
+    return 0
+
+
+def _live(
+    formatted: FormattedCluster,
+    node_id: int,
+    directory: Path,
+    channel: ReportChannel,
+    endings: tuple[signal.Signals, ...],
+    say: Callable[[str], None],
+) -> Ended:
+    formatted = claim_directory(formatted, node_id)
+    obeying = InjectionWatcher(directory) if allowed(formatted) else None
+    system = System() if obeying is None else obeying.system
+    disk = RealDisk(directory, reserve=RESERVE, system=system)
+    disk.lock()
+    migrate(disk)
+    with closing(EventFile(directory, node_id)) as events:
+
+        def on_event(actor: Address, event: Event) -> bytes:
+            if isinstance(event, BrokerUnfencedEvent):
+                channel.tell(NodeReport("unfenced", event.broker))
+            return events.write(actor, event)
+
+        def obey() -> None:
+            told = None if obeying is None else obeying.obey()
+            if told is not None:
+                event = FaultsInjected(node=node_id, told=told, cause=f"{FAULTS_FILE} asks for it")
+                node_loop.tell(EVENTS, EventLogged(events.write(address(node_loop.node.endpoint, "node"), event)))
+                say(event.sentence())
+
+        def started(node_loop: NodeLoop) -> None:
+            channel.tell(NodeReport("listening", node_id))
+            obey()
+
+        signals: dict[int, Callable[[], None]] = dict.fromkeys(endings, lambda: finish(node_loop, node_id, formatted))
+        if obeying is not None:
+            signals[signal.SIGUSR2] = obey
+        node_loop: NodeLoop = node_shell(
+            formatted,
+            node_id,
+            assemble(formatted, node_id, disk, earlier=events.newest(REMEMBERED)),
+            on_event=on_event,
+            on_start=started,
+            reads=lambda: system.reads,
+            tell=channel.tell,
+            on_slow=lambda what, seconds: say(f"slow: {what} took {seconds * 1000:.0f} ms"),
+            log=say,
+            signals=signals,
+        )
+        return node_loop.run()
+
+
+def node_shell(
+    formatted: FormattedCluster,
+    node_id: int,
+    made: Node,
+    *,
+    on_event: Callable[[Address, Event], bytes],
+    on_start: Callable[[NodeLoop], None],
+    reads: Callable[[], int],
+    tell: Callable[[NodeReport], None],
+    on_slow: Callable[[str, float], None],
+    log: Callable[[str], None],
+    signals: Mapping[int, Callable[[], None]] | None = None,
+) -> NodeLoop:
+    """Create the `NodeLoop` of an assembled node, with the sockets that it needs in this cluster.
+
+    `on_event` stores an event, and returns the stored line. `reads` counts reads from the disk, so that `tell` can
+    report the progress of the start.
+    """
+    progress: list[StartProgress] = []
+    workloads: list[WorkloadRunner] = []
+
+    def begun(node_loop: NodeLoop) -> None:
+        on_start(node_loop)
+        progress.append(StartProgress(node_id, made, reads, tell))
+        node = formatted.config.node(node_id)
+        if node.is_client:
+            from ..workloads.runner import WorkloadRunner
+
+            workloads.append(WorkloadRunner(formatted, node, partial(note, address(made.endpoint, node.actors[0]))))
+
+    def over(ended: Ended) -> None:
+        for watching in progress:
+            watching.close()
+        for workload in workloads:
+            workload.close(graceful=ended.how in GRACEFUL)
+
+    def note(actor: Address, event: Event) -> None:
+        node_loop.tell(EVENTS, EventLogged(on_event(actor, event)))
+
+    config = formatted.config
+    place = node_endpoints(config, config.node(node_id))
+    node_loop = NodeLoop(
+        made,
+        bind=place.bind,
+        broadcast=place.broadcast,
+        subscribe=place.subscribe,
+        topics={"M": BROKER},
+        listener=kafka_listener(formatted, node_id, made, log),
+        watch=place.watch,
+        insecure=config.cluster.insecure,
+        dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),
+        on_start=begun,
+        on_stop=over,
+        on_event=note,
+        on_slow=on_slow,
+        log=log,
+        signals=signals,
+    )
+    return node_loop
+
+
+def finish(node_loop: NodeLoop, node_id: int, formatted: FormattedCluster) -> None:
+    """Stop a node cleanly.
+
+    After the first call, a broker hands over the leadership of its partitions before it ends. After a second call it
+    ends at once.
+    """
+    if formatted.config.node(node_id).is_broker:
+        node_loop.tell(BROKER, Stop())
+    else:
+        node_loop.close("it was told to")
+
+
+def _to_log(path: Path) -> Callable[[str], None]:
+    """Redirect standard output and standard error to the log file, and standard input to /dev/null. Return a function
+    that writes a line to the log.
+    """
+    log = RotatingLog(path, standard_streams=True)
+    nothing = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(nothing, 0)
+    os.close(nothing)
+    return lambda sentence: log.write(stamped(sentence))
+
+
+def stamped(sentence: str) -> str:
+    """Return a line for a log file, with the current time."""
+    return f"{time.strftime('%Y-%m-%dT%H:%M:%S')} {sentence}\n"
+
+
+def _say(sentence: str) -> None:
+    sys.stderr.write(stamped(sentence))
+    sys.stderr.flush()

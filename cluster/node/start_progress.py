@@ -1,0 +1,74 @@
+"""Reports the progress of a node's start to its launcher, once a second, as long as there is progress.
+
+A broker with many partitions or a slow disk reads its logs for minutes before it serves. The launcher must be able to
+tell this broker from one that hangs. The broker's event loop may be busy all the time, so a separate thread observes
+the node. This thread only reads numbers, and its reports are only shown to people.
+"""
+
+import threading
+from collections.abc import Callable
+
+from ...actors.broker.broker import Broker
+from ...actors.controller.controller import Controller
+from ...actors.node import Node
+from .assembly import BROKER, CONTROLLER
+from .reports import NodeReport
+
+EVERY_SECONDS = 1.0
+
+
+class StartProgress:
+    """Observes one node until it serves. Call `close` when the node has ended."""
+
+    def __init__(self, node_id: int, node: Node, reads: Callable[[], int], tell: Callable[[NodeReport], None]) -> None:
+        """`reads` returns how many times the node has read from its disk."""
+        self._node_id = node_id
+        self._node = node
+        self._reads = reads
+        self._tell = tell
+        self._over = threading.Event()
+        self._thread = threading.Thread(target=self._watch, name=f"start of node {node_id}", daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        self._over.set()
+        self._thread.join()
+
+    def _watch(self) -> None:
+        before: tuple[int, ...] = ()
+        while not self._over.wait(EVERY_SECONDS):
+            text = starting(self._node)
+            if text is None:
+                return
+            now = (self._reads(), *_counts(self._node))
+            if now != before:
+                before = now
+                self._tell(NodeReport("progress", self._node_id, text))
+
+
+def starting(node: Node) -> str | None:
+    """Describe the present step of a node's start. None if the node serves."""
+    broker = node.actors.get(BROKER)
+    if not isinstance(broker, Broker):
+        controller = node.actors.get(CONTROLLER)
+        reading = isinstance(controller, Controller) and controller.raft.log_end == 0
+        return "it reads the metadata log" if reading else None
+    state = broker.lifecycle.state
+    if state == "recovering":
+        read, count = broker.logs.progress
+        return f"it has read {read:,} of {count:,} logs" if count else "it reads the metadata"
+    if state == "registering":
+        answer = broker.lifecycle.refused
+        return f"it registers with the controllers{f', whose last answer was: {answer}' if answer else ''}"
+    return "it applies the metadata of the cluster" if broker.lifecycle.fenced else None
+
+
+def _counts(node: Node) -> tuple[int, ...]:
+    """Return numbers that grow while a node starts."""
+    broker, controller = node.actors.get(BROKER), node.actors.get(CONTROLLER)
+    counts: list[int] = []
+    if isinstance(broker, Broker):
+        counts += [broker.logs.progress[0], len(broker.replicas), broker.image.end, broker.broker_epoch]
+    if isinstance(controller, Controller):
+        counts += [controller.raft.log_end, controller.image.end]
+    return tuple(counts)

@@ -1,0 +1,1 @@
+"""Puts old bugs back into the running code, to show that the simulator finds them."""

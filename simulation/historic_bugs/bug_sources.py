@@ -1,0 +1,470 @@
+"""The source code of historic bugs: for each bug, the current text and the text with the bug.
+
+`bug_table` describes the bugs, and `source_changes` applies the changes. Each current text must occur exactly once in
+its module. When that code changes, `tests/simulation/test_source_changes.py` fails until the text here is adapted.
+"""
+
+from __future__ import annotations
+
+from .source_changes import Change
+
+BUG_SOURCES: dict[str, tuple[Change, ...]] = {
+    "first-back-leads": (
+        Change(
+            "actors.metadata.elr_election",
+            "return best.broker if enough else -1",
+            "return best.broker",
+        ),
+    ),
+    "commit-old-epoch": (
+        Change(
+            "actors.quorum.leader_state",
+            "return max(present, end) if end > self.start else present",
+            "return max(present, end)",
+        ),
+    ),
+    "no-check-quorum": (
+        Change(
+            "actors.quorum.leader_state",
+            "return silent if len(silent) * 2 >= len(self.config.voters) else []",
+            "return []",
+        ),
+    ),
+    "divergence-is-progress": (
+        Change(
+            "actors.quorum.leader_state",
+            "            self._reply(sender, fetch, part, ctx)\n            return False\n",
+            "            self._reply(sender, fetch, part, ctx)\n"
+            "            self._leading.fetched(fetch.replica, -1, wanted, ctx.now)\n"
+            "            return False\n",
+        ),
+        Change(
+            "actors.replication.follower_fetches",
+            "if leading.check(wanted) is None:",
+            "if leading.check(wanted) is None or True:",
+        ),
+    ),
+    "vote-before-durable": (
+        Change(
+            "actors.quorum.raft",
+            "        state = QuorumState(epoch, voted_for, self.leader)\n"
+            "        self._persisted = quorum_state.write(ctx.disk, state)\n",
+            "        state = QuorumState(epoch, voted_for, self.leader)\n"
+            "        quorum_state.write(ctx.disk, state)\n"
+            "        self._persisted = Generation(0)\n",
+        ),
+    ),
+    "read-uncommitted": (
+        Change(
+            "actors.broker.reads",
+            "limit = replica.hw",
+            "limit = replica.log.end",
+        ),
+    ),
+    "sequences-before-append": (
+        Change(
+            "actors.broker.writes",
+            "        if full:\n",
+            "        if full:\n"
+            "            from ...storage.records import parse_header\n"
+            "\n"
+            "            replica.log.producers.apply(replace(parse_header(batch.batch.data), base_offset=replica.log.end))\n",
+        ),
+    ),
+    "ack-before-replication": (
+        Change(
+            "actors.broker.writes",
+            "if request.acks != -1:",
+            "if request.acks != -1 or leading.enough:",
+        ),
+    ),
+    "forget-sequences": (
+        Change(
+            "actors.broker.writes",
+            "return verdict",
+            "return None",
+        ),
+    ),
+    "no-lease": (
+        Change(
+            "actors.broker.served_partitions",
+            "if not self._lifecycle.holds_lease(ctx.now):",
+            "if False:",
+        ),
+        Change(
+            "actors.broker.broker",
+            "not (leading.enough and self.lifecycle.holds_lease(ctx.now))",
+            "not leading.enough",
+        ),
+    ),
+    "clean-beyond-hw": (
+        Change(
+            "actors.broker.cleaner",
+            "    limit = min(hw, log.recovery_point, log.segments[-1].base)\n",
+            "    limit = min(log.recovery_point, log.segments[-1].base)\n",
+        ),
+    ),
+    "corruption-is-a-torn-tail": (
+        Change(
+            "actors.broker.replicas",
+            "            point = None if self._points is None else self._points.get(key, 0)\n",
+            "            point = None\n",
+        ),
+        Change(
+            "actors.controller.partition_elections",
+            "uncut = found is None or not found.cut",
+            "uncut = True",
+        ),
+    ),
+    "forget-epoch-zero": (
+        Change(
+            "actors.broker.replicas",
+            "        log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)\n",
+            "        else:\n"
+            "            from msgspec.structs import replace\n"
+            "\n"
+            "            recovered = replace(recovered, epochs=tuple(entry for entry in recovered.epochs if entry.epoch > 0))\n"
+            "        log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)\n",
+        ),
+    ),
+    "keep-recovery-point": (
+        Change(
+            "actors.broker.replicas",
+            "if self._points.get(key, 0) <= offset:",
+            "if True:",
+        ),
+    ),
+    "unknown-epoch-passes": (
+        Change(
+            "actors.replication.leader_role",
+            "if epoch != wanted.last_epoch or end < wanted.offset:",
+            "if end < wanted.offset:",
+        ),
+    ),
+    "ignore-divergence": (
+        Change(
+            "actors.replication.leader_role",
+            "if epoch != wanted.last_epoch or end < wanted.offset:",
+            "if False:",
+        ),
+    ),
+    "miss-tombstones": (
+        Change(
+            "actors.replication.leader_role",
+            "if wanted.offset < log.start or wanted.purged < log.purged > wanted.offset:",
+            "if wanted.offset < log.start:",
+        ),
+    ),
+    "any-broker-epoch": (
+        Change(
+            "actors.replication.follower_fetches",
+            "if error is not _NONE:\n            ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))",
+            "if False:\n            ctx.send(sender, Fetched(fetch.id, error, 0, 0, []))",
+        ),
+    ),
+    "fetch-without-epoch": (
+        Change(
+            "actors.replication.follower_fetches",
+            "if wanted.leader_epoch != leading.epoch:",
+            "if False:",
+        ),
+    ),
+    "fenced-may-join": (
+        Change(
+            "actors.replication.follower_fetches",
+            "return image.brokers[broker].epoch if image.may_lead(broker) else None",
+            "return image.brokers[broker].epoch",
+        ),
+    ),
+    "proposal-sent-once": (
+        Change(
+            "actors.replication.isr_proposals",
+            '        """Send again."""\n',
+            '        """Send again."""\n        return\n',
+        ),
+    ),
+    "answers-of-other-epochs": (
+        Change(
+            "actors.replication.fetchers",
+            "if part.leader_epoch != following.epoch:",
+            "if False:",
+        ),
+        Change(
+            "actors.replication.fetcher",
+            "if answer.id not in self._out:\n            return self._large_and_late(answer)",
+            "if answer.id not in self._out:\n"
+            "            return [part for part in answer.partitions if part.partition in self.copies]",
+        ),
+        Change(
+            "actors.replication.fetcher",
+            "        return partition in self._sent and self._since[partition] <= request_id\n",
+            "        return partition in self.copies\n",
+        ),
+    ),
+    "hw-before-truncation": (
+        Change(
+            "actors.replication.fetchers",
+            "            try:\n                following.diverged(",
+            "            following.hw = max(following.hw, min(part.hw, following.log.end))\n"
+            "            try:\n"
+            "                following.diverged(",
+        ),
+    ),
+    "hw-ignores-proposal": (
+        Change(
+            "actors.replication.replica",
+            "if self.proposal is None:\n            return self.isr",
+            "if True:\n            return self.isr",
+        ),
+    ),
+    "hw-below-min-insync": (
+        Change(
+            "actors.replication.replica",
+            "if len(self.isr) < self.min_insync:",
+            "if False:",
+        ),
+    ),
+    "hw-waits-for-all": (
+        Change(
+            "actors.replication.replica",
+            "for member in members:",
+            "for member in {*members, *self.followers}:",
+        ),
+    ),
+    "join-below-epoch-start": (
+        Change(
+            "actors.replication.replica",
+            "if position < hw or position < self.start:",
+            "if position < hw:",
+        ),
+    ),
+    "no-epoch-start-entry": (
+        Change(
+            "actors.replication.replica",
+            "self.log.assign_epoch(state.leader_epoch)",
+            "pass",
+        ),
+    ),
+    "expire-beyond-hw": (
+        Change(
+            "actors.replication.retention",
+            "trim(log, min(expired, replica.hw))",
+            "trim(log, expired)",
+        ),
+    ),
+    "empty-answer-forgets-epoch": (
+        Change(
+            "actors.replication.follower_role",
+            "            chain.epochs.latest,",
+            '            -1 if getattr(self, "idle", False) else log.last_epoch,',
+        ),
+        Change(
+            "actors.replication.follower_role",
+            '        records = b"" if answer.records',
+            '        self.idle = answer.records is None\n        records = b"" if answer.records',
+        ),
+        Change(
+            "actors.replication.replica",
+            "        self._leave()\n"
+            "        self.leader, self.leader_epoch = state.leader, state.leader_epoch\n"
+            "        following = FollowerRole(self.partition, self.log, state.leader_epoch, self._hw, lower)\n",
+            '        idle = getattr(self.following, "idle", False)\n'
+            "        self._leave()\n"
+            "        self.leader, self.leader_epoch = state.leader, state.leader_epoch\n"
+            "        following = FollowerRole(self.partition, self.log, state.leader_epoch, self._hw, lower)\n"
+            "        following.idle = idle\n",
+        ),
+    ),
+    "keep-cache-at-end": (
+        Change(
+            "actors.replication.follower_role",
+            "        self.log.truncate_to(offset)",
+            "        if offset < self.log.end:\n            self.log.truncate_to(offset)",
+        ),
+    ),
+    "unproved-keeps-place": (
+        Change(
+            "actors.controller.partition_elections",
+            "        if not self.same_directory or (found is not None and found.damaged):\n            return False\n",
+            "        if not self.same_directory or (found is not None and found.damaged):\n            return True\n",
+        ),
+        Change(
+            "actors.controller.partition_elections",
+            "return on_disk or self.clean or self.same_boot",
+            "return True",
+        ),
+        Change(
+            "actors.controller.partition_elections",
+            "if (self.clean or self.same_boot) and uncut:",
+            "if True:",
+        ),
+    ),
+    "expire-one-by-one": (
+        Change(
+            "actors.controller.partition_elections",
+            "        changes.append(settle(before, after, _others(image, before, fenced), min_insync))\n",
+            "        out = set(brokers[:1]) if len(brokers) > 1 else fenced\n"
+            "        changes.append(settle(before, after, _others(image, before, out), min_insync))\n",
+        ),
+    ),
+    "unbounded-group": (
+        Change(
+            "actors.groups.classic_checks",
+            "if len(group.members) + len(group.promised) >= settings.max_members:",
+            "if False:",
+        ),
+        Change(
+            "actors.groups.consumer_group_draft",
+            "if len(self.state.members) >= self._max_members:",
+            "if False:",
+        ),
+    ),
+    "zombies-commit": (
+        Change(
+            "actors.groups.classic_checks",
+            "    if not request.member and request.epoch < 0:\n",
+            "    if request.member:\n        return\n    if not request.member and request.epoch < 0:\n",
+        ),
+        Change(
+            "actors.groups.offsets",
+            "    if group.size == 0:\n        if request.epoch >= 0 and request.member:\n",
+            "    if group.size and request.member:\n"
+            "        return\n"
+            "    if group.size == 0:\n"
+            "        if request.epoch >= 0 and request.member:\n",
+        ),
+    ),
+    "no-sync-timer": (
+        Change(
+            "actors.groups.classic_group_requests",
+            "        self._rounds.set(group.name, Millis(ctx.now + group.rebalance_timeout_ms))\n"
+            "        self._shard.write(group.name, CoordinatorResult(replies=replies), ctx, None)\n",
+            "        self._shard.write(group.name, CoordinatorResult(replies=replies), ctx, None)\n",
+        ),
+    ),
+    "load-waits-for-records": (
+        Change(
+            "actors.coordinator.runtime",
+            "            self._state.load(data)\n",
+            "            if len(data) > LOAD_BYTES:\n"
+            "                ctx.set_timer(LoadTimer(self.partition, self.leader_epoch), RETRY_MS)\n"
+            "                return\n"
+            "            self._state.load(data)\n",
+        ),
+        Change(
+            "actors.coordinator.runtime",
+            "elif part.hw > self._position:",
+            "elif False:",
+        ),
+    ),
+    "serve-half-loaded": (
+        Change(
+            "actors.coordinator.runtime",
+            "            self._position = part.hw  # there is nothing up to there: compaction took it\n",
+            "            self._position = part.hw  # there is nothing up to there: compaction took it\n"
+            "        else:\n"
+            "            self._goal = self._position\n",
+        ),
+    ),
+    "reply-before-commit": (
+        Change(
+            "actors.coordinator.runtime",
+            "if self.end <= self.hw:",
+            "if True:",
+        ),
+    ),
+    "old-copies-count": (
+        Change(
+            "actors.groups.offsets",
+            "        if sequence <= self._newest.get(sender, -1):\n            return True\n",
+            "        if sequence <= self._newest.get(sender, -1):\n            return False\n",
+        ),
+    ),
+    "coordinator-without-lease": (
+        Change(
+            "actors.groups.group_coordinator",
+            "return ctx.now < self._lease_until",
+            "return True",
+        ),
+    ),
+    "give-before-revoke": (
+        Change(
+            "actors.groups.reconciliation",
+            "if member.state is MemberState.UNREVOKED and has & member.revoking:",
+            "if False:",
+        ),
+        Change(
+            "actors.groups.reconciliation",
+            "if revoking & has:",
+            "if False:",
+        ),
+    ),
+    "expire-live-offsets": (
+        Change(
+            "actors.groups.offset_expiry",
+            "if group is None or self._shard.members(name):",
+            "if group is None:",
+        ),
+        Change(
+            "actors.groups.offset_expiry",
+            "        if self._shard.members(name):",
+            "        if False:",
+        ),
+    ),
+    "name-from-a-rotten-file": (
+        Change(
+            "storage.log.recovery",
+            "    named = NAMED.fullmatch(reader.read(path, 0, size))\n"
+            "    return None if named is None else named[1].decode()\n",
+            '    for line in reader.read(path, 0, size).decode("utf-8", "replace").splitlines():\n'
+            '        name, _, value = line.partition(":")\n'
+            '        if name.strip() == "topic_id":\n'
+            "            return value.strip()\n"
+            "    return None\n",
+        ),
+        Change("storage.log.log", " and recovered.topic_id != format_uuid(topic_id):", ":"),
+    ),
+    "deleted-records-have-no-epoch": (
+        Change(
+            "storage.log.recovery",
+            "last_epoch=self._emptied_in() if start == self.end else self.epochs.latest,",
+            "last_epoch=self.epochs.latest,",
+        ),
+        Change(
+            "actors.metadata.elr_election",
+            "return (claim.epoch if claim.end >= begun else -2), claim.end",
+            "return claim.epoch, claim.end",
+        ),
+    ),
+    "writers-of-deleted-records-are-unknown": (
+        Change(
+            "storage.log.recovery",
+            "known = max(self.known, self.deleted)",
+            "known = self.known",
+        ),
+        Change(
+            "storage.log.trimming",
+            "self._snapshots.write_if_missing(end)",
+            "pass",
+        ),
+    ),
+    "early-fetch-is-lost": (
+        Change(
+            "actors.replication.fetch_sessions",
+            "if partition in session.uncounted:",
+            "if False:",
+        ),
+    ),
+    "damaged-log-stays-in-its-epoch": (
+        Change(
+            "actors.controller.partition_elections",
+            "return settle(before, after, _others(image, before, {broker}), min_insync, anew=True)",
+            "return settle(before, after, _others(image, before, {broker}), min_insync)",
+        ),
+        Change(
+            "actors.broker.corrupt_logs",
+            "return self._broker in (*state.isr, *state.elr) or state.leader_epoch <= replica.leader_epoch",
+            "return self._broker in (*state.isr, *state.elr)",
+        ),
+    ),
+}

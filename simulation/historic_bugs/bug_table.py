@@ -1,0 +1,213 @@
+"""The historic bugs that the simulator can put back into the code, with a description of each.
+
+Most bugs have a scenario that triggers them. In this scenario, the first violated invariant must be one of those that
+the bug names. `hunt` in `bugs` runs random seeds instead. There, any violation counts if the same seed has no violation
+without the bug.
+
+To add a bug, add its source code to `bug_sources` and a row here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from ..scenarios import disks, groups, replication, retention
+from ..scenarios.disks import PageCacheStage
+from ..scenarios.groups import GroupStage, stage
+from ..scenarios.replication import ScenarioStage
+from ..scenarios.retention import LifeStage
+
+
+class Bug(msgspec.Struct, frozen=True):
+    """A bug that can be put back into the code."""
+
+    name: str
+    row: int  # the number of the bug in an external list of historic bugs; 0: it is not in the list
+    history: str  # the project and issue where the bug was first found
+    what: str
+    invariants: tuple[str, ...]  # the invariants that the bug may violate
+    scenario: Callable[[Any], None] | None = None  # triggers the bug; None: only random seeds find it
+    stages: Callable[[int], ScenarioStage] = ScenarioStage  # creates the cluster for the scenario from a seed
+
+
+BUGS = (
+    Bug(
+        "ignore-divergence", 1, "KIP-101, KAFKA-3919", "a follower keeps a tail that its leader does not have",
+        ("P2", "P14"), replication.a_tail_comes_back,
+    ),
+    Bug(
+        "no-epoch-start-entry", 3, "KAFKA-7415", "an epoch is not in its leader's cache before the first write",
+        ("P15",), replication.two_elections,
+    ),
+    Bug(
+        "join-below-epoch-start", 4, "KAFKA-7128", "a follower joins the ISR before it has reached the leader's epoch",
+        ("P18", "P5"), replication.a_new_leader_that_knows_little,
+    ),
+    Bug(
+        "fetch-without-epoch", 6, "KAFKA-7395", "a fetch of an earlier leader epoch moves the high watermark",
+        ("P5", "P8", "P17", "COUNTED"), replication.a_fetch_of_an_earlier_epoch,
+    ),
+    Bug(
+        "answers-of-other-epochs", 7, "KAFKA-7786, KAFKA-8429", "a follower truncates after an old leader's answer",
+        ("P13",), replication.an_answer_of_an_earlier_epoch,
+    ),
+    Bug(
+        "keep-cache-at-end", 8, "KAFKA-10706", "a cut at the very end keeps an epoch without records, for ever",
+        ("L5", "L6"), replication.elections_without_a_write,
+    ),
+    Bug(
+        "hw-before-truncation", 10, "KAFKA-14704", "a follower adopts the high watermark before it has cut its log",
+        ("P3",), replication.a_tail_comes_back,
+    ),
+    Bug(
+        "divergence-is-progress", 11, "KAFKA-13141", "a fetch from a log that differs counts as progress",
+        ("P5", "P8"), replication.a_tail_asks_to_join,
+    ),
+    Bug(
+        "hw-ignores-proposal", 13, "KAFKA-13091, KAFKA-13254", "the high watermark passes a joining replica",
+        ("P6",), replication.a_join_whose_answer_is_lost,
+    ),
+    Bug(
+        "fenced-may-join", 14, "KAFKA-13916 (KIP-841)", "a leader proposes a follower that is fenced",
+        ("P18",), replication.a_fenced_follower_keeps_up,
+    ),
+    Bug(
+        "any-broker-epoch", 15, "KAFKA-14617 (KIP-903), CVE-2018-1288", "a fetch with a wrong broker epoch counts",
+        ("P5", "P8", "P17", "COUNTED"), replication.a_fetch_of_a_dead_life,
+    ),
+    Bug(
+        "hw-below-min-insync", 17, "KAFKA-15583", "the high watermark moves while too few are in sync",
+        ("P4", "P5", "P13"),
+    ),
+    Bug(
+        "vote-before-durable", 24, "KAFKA-10527", "a voter sends its vote before it is on disk",
+        ("R2", "R3"),
+    ),
+    Bug(
+        "no-check-quorum", 25, "KAFKA-15489", "a controller stays active without a majority",
+        ("R13",), replication.a_controller_alone,
+    ),
+    Bug(
+        "read-uncommitted", 29, "KAFKA-9807", "consumers get what lies above the high watermark",
+        ("P20",),
+    ),
+    Bug(
+        "keep-recovery-point", 31, "KAFKA-9892, KAFKA-3968", "a log is cut below its recovery point, which stays",
+        ("DURABLE",), replication.a_crash_after_a_cut,
+    ),
+    Bug(
+        "forget-sequences", 40, "redpanda#3039", "the answer to a repeated write does not name the first one's offset",
+        ("P22",),
+    ),
+    Bug(
+        "no-lease", 46, "etcd#20418", "an isolated leader answers with outdated offsets",
+        ("stale-latest",), replication.an_old_leader_and_its_listener,
+    ),
+    Bug(
+        "commit-old-epoch", 0, "Raft, figure 8", "a leader commits by counting records of an earlier epoch",
+        ("R7",),
+    ),
+    Bug(
+        "ack-before-replication", 0, "Kafka 0.8 (Jepsen, 2013)", "a write is acknowledged as soon as the leader has it",
+        ("P8",),
+    ),
+    Bug(
+        "expire-live-offsets", 41, "KAFKA-13636, KAFKA-8069", "offsets of a group that has members are forgotten",
+        ("G7",), groups.a_group_that_commits_seldom, stage({"retention_ms": 1_500, "keep_us": 3_000_000}),
+    ),
+    Bug(
+        "no-sync-timer", 42, "KAFKA-12890, KAFKA-9752", "a round of the classic protocol waits for its leader for ever",
+        ("GL1",), groups.a_leader_that_does_not_sync, stage({"classic": 2}),
+    ),
+    Bug(
+        "load-waits-for-records", 43, "KAFKA-7286, KAFKA-9065", "a coordinator never finishes loading its partition",
+        ("GL2",), groups.a_group_larger_than_a_read, stage({"classic": 2, "weight": 40_000}),
+    ),
+    Bug(
+        "serve-half-loaded", 0, "KAFKA-5600", "a coordinator answers before it has read everything",
+        ("G6",), groups.a_coordinator_that_has_read_half, GroupStage,
+    ),
+    Bug(
+        "reply-before-commit", 0, "Kafka before KIP-1041", "a commit is answered before it is committed",
+        ("G6",), groups.a_coordinator_alone_with_its_members, GroupStage,
+    ),
+    Bug(
+        "zombies-commit", 0, "KAFKA-8225, KAFKA-14499", "a member that was removed from its group can still commit",
+        ("G5",), groups.a_member_that_slept, GroupStage,
+    ),
+    Bug(
+        "give-before-revoke", 0, "KIP-848", "a partition is given to another one before its owner has let go",
+        ("G1", "G2"), groups.a_member_that_lets_go_late, stage({"slow_us": 1_000_000}),
+    ),
+    Bug(
+        "old-copies-count", 0, "datagrams", "an old copy of a commit takes a group back",
+        ("G6",), groups.a_commit_that_comes_again, stage({"keep_us": 1_000_000}),
+    ),
+    Bug(
+        "coordinator-without-lease", 0, "etcd#20418", "an isolated coordinator answers with outdated offsets",
+        ("G6",), groups.an_old_coordinator_and_its_listener, stage({"session_ms": 30_000}),
+    ),
+    Bug(
+        "unbounded-group", 0, "KAFKA-7641", "a group takes any number of members",
+        ("G8",), groups.a_member_too_many, stage({"max_members": 2}),
+    ),
+    Bug(
+        "unknown-epoch-passes", 2, "KIP-279, KAFKA-6361", "a follower goes on that has an epoch its leader never had",
+        ("P2", "P14", "P1", "P3", "R5", "L6"), replication.an_epoch_that_the_leader_never_had,
+    ),
+    Bug(
+        "forget-epoch-zero", 9, "KAFKA-10432", "a recovery forgets epoch 0",
+        ("P15",),
+    ),
+    Bug(
+        "empty-answer-forgets-epoch", 12, "KAFKA-15510", "after an answer without records a follower says no epoch",
+        ("P5", "P2", "P14", "P1", "P3"), replication.a_tail_that_waited_for_more,
+    ),
+    Bug(
+        "unproved-keeps-place", 16, "KIP-966", "a disk that proves nothing may lead: last replica standing",
+        ("P4", "P5", "P13"), disks.the_last_one_standing_loses_power, PageCacheStage,
+    ),
+    Bug(
+        "hw-waits-for-all", 18, "KAFKA-15021", "the high watermark waits for a replica that is not in sync",
+        ("L5", "P8", "L6"), replication.a_follower_that_is_gone,
+    ),
+    Bug(
+        "proposal-sent-once", 19, "KAFKA-14144", "a proposal whose answer is lost is never sent again",
+        ("L6",),
+    ),
+    Bug(
+        "early-fetch-is-lost", 0, "our own", "a fetch that comes just before the role is neither counted nor refused",
+        ("L6",),
+    ),
+    Bug(
+        "expire-one-by-one", 22, "KAFKA-13173", "of several sessions that end at once, each is dealt with by itself",
+        ("P19",), replication.sessions_that_end_at_once,
+    ),
+    Bug(
+        "sequences-before-append", 30, "KAFKA-6683", "a producer's sequence is taken although its batch is refused",
+        ("P8", "P22"), disks.a_disk_without_room_for_a_while,
+    ),
+    Bug(
+        "corruption-is-a-torn-tail", 45, "nats-server#7549", "recovery truncates at damage in the middle of a log",
+        ("DURABLE", "P4", "P13", "P5"), disks.a_rotten_log_is_back_first,
+    ),
+    Bug(
+        "first-back-leads", 0, "our own", "after a power failure the first replica that returns is elected",
+        ("P4", "P13"), disks.a_rotten_tail_is_back_first,
+    ),
+    Bug(
+        "clean-beyond-hw", 44, "KAFKA-13194", "the cleaner compacts what is not committed yet",
+        ("P25",), retention.a_leader_alone_with_its_producers, LifeStage,
+    ),
+    Bug(
+        "expire-beyond-hw", 48, "KAFKA-5634", "retention deletes records that are not committed yet",
+        ("P9",), retention.a_leader_alone_with_its_producers, LifeStage,
+    ),
+    Bug(
+        "miss-tombstones", 0, "Kafka's delete.retention.ms", "a replica that was away keeps what was deleted meanwhile",
+        ("KEYS",), retention.a_tombstone_that_was_missed, LifeStage,
+    ),
+)  # fmt: skip

@@ -1,0 +1,1 @@
+"""Scenarios: faults in a fixed order, each for one situation that random faults seldom reach."""

@@ -1,0 +1,1 @@
+"""Compacts a log, so that it keeps the last record of each key."""

@@ -1,0 +1,179 @@
+"""Reads files without a disk object, and keeps the file descriptors that a disk has open.
+
+The disk uses one descriptor of a file for appending and for reading. It may close any of them without losing data:
+`unsynced.py` remembers the paths of files that need a flush, and the flush opens them again.
+"""
+
+from __future__ import annotations
+
+import errno
+import itertools
+import os
+import resource
+from collections import OrderedDict
+from collections.abc import Container
+from pathlib import Path
+
+from .flush import System, sentence
+from .interface import StorageError
+from .path_tree import PathTree
+from .unsynced import RESERVED, checked, checked_directory, moved
+
+OUT_OF_DESCRIPTORS = {errno.EMFILE, errno.ENFILE}
+LOOKED_AT = 16  # the number of oldest files among which a clean one is searched
+
+
+def open_file_limit() -> int:
+    """Raise the descriptor limit of this process, at most to 65,536. Returns the share for log files: half, at most
+    4,096.
+    """
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    ceiling = 65_536 if hard == resource.RLIM_INFINITY else min(hard, 65_536)
+    if soft != resource.RLIM_INFINITY and soft < ceiling:
+        try:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (ceiling, hard))
+            soft = ceiling
+        except (ValueError, OSError):
+            pass  # macOS reports "unlimited" but enforces kern.maxfilesperproc: keep the present limit
+    return 4_096 if soft == resource.RLIM_INFINITY else max(16, min(4_096, soft // 2))
+
+
+class FileReader:
+    """Reads files without a cache. Any thread may use it, for files that do not change."""
+
+    def __init__(self, root: Path, system: System | None = None) -> None:
+        self._root = os.fspath(root)
+        self._system = system or System()
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        try:
+            fd = os.open(self._full(path), os.O_RDONLY | os.O_CLOEXEC)
+        except OSError as error:
+            raise StorageError(sentence("read", path, error)) from error
+        try:
+            return self.read_open(fd, path, offset, length)
+        finally:
+            os.close(fd)
+
+    def read_open(self, fd: int, path: str, offset: int, length: int) -> bytes:
+        """As `read`, for an open file. The error message names `path`."""
+        return self._read(fd, os.fstat(fd).st_size, path, offset, length)
+
+    def size(self, path: str) -> int | None:
+        try:
+            found = os.stat(self._full(path))
+        except (FileNotFoundError, NotADirectoryError):
+            return None
+        except OSError as error:
+            raise StorageError(sentence("look at", path, error)) from error
+        return None if os.path.isdir(self._full(path)) else found.st_size
+
+    def list(self, directory: str) -> list[str]:
+        directory = checked_directory(directory)
+        try:
+            with os.scandir(os.path.join(self._root, directory)) as found:
+                entries = [entry for entry in found if directory or entry.name not in RESERVED]
+                return sorted(entry.name + "/" * entry.is_dir(follow_symlinks=False) for entry in entries)
+        except (FileNotFoundError, NotADirectoryError):
+            return []
+        except OSError as error:
+            raise StorageError(sentence("list", directory or ".", error)) from error
+
+    def _full(self, path: str) -> str:
+        return f"{self._root}/{checked(path)}"
+
+    def _read(self, fd: int, size: int, path: str, offset: int, length: int) -> bytes:
+        assert min(offset, length) >= 0, f"read of {length} bytes at {offset}"
+        length = min(length, size - offset)
+        chunks: list[bytes] = []
+        while length > 0:
+            try:
+                chunk = self._system.pread(fd, length, offset)
+            except OSError as error:
+                raise StorageError(sentence("read", path, error)) from error
+            if not chunk:
+                break
+            if len(chunk) == length and not chunks:
+                return chunk
+            chunks.append(chunk)
+            offset += len(chunk)
+            length -= len(chunk)
+        return b"".join(chunks)
+
+
+class OpenFile:
+    """An open descriptor and the size of its file. Only this process changes the size."""
+
+    __slots__ = ("fd", "linked", "size")
+
+    def __init__(self, fd: int) -> None:
+        self.fd = fd
+        status = os.fstat(fd)
+        self.size = status.st_size
+        self.linked = status.st_nlink > 1  # the file has another name, for example in a snapshot
+
+
+class OpenFiles:
+    """The open files, least recently used first, at most `limit`. Files in `dirty` are closed last."""
+
+    def __init__(self, root: str, limit: int, dirty: Container[str]) -> None:
+        assert limit >= 1, "at least one file must be open"
+        self.limit = limit
+        self._root = root
+        self._dirty = dirty
+        self._files: OrderedDict[str, OpenFile] = OrderedDict()
+        self._tree = PathTree()  # the same paths, to find all files of a directory
+
+    def get(self, path: str) -> OpenFile | None:
+        """Return the file if it is open, otherwise None."""
+        return self._files.get(path)
+
+    def use(self, path: str) -> OpenFile | None:
+        """Like `get`, but the file becomes the most recently used one."""
+        file = self._files.get(path)
+        if file is not None:
+            self._files.move_to_end(path)
+        return file
+
+    def open(self, path: str, flags: int = 0) -> OpenFile:
+        """Return the file, and open it if necessary. Raises OSError."""
+        if file := self.use(path):
+            return file
+        while len(self._files) >= self.limit:
+            self._drop_one()
+        flags |= os.O_RDWR | os.O_APPEND | os.O_CLOEXEC
+        try:
+            fd = os.open(f"{self._root}/{path}", flags, 0o644)
+        except OSError as error:
+            if error.errno not in OUT_OF_DESCRIPTORS or not self._files:
+                raise
+            for _ in range((len(self._files) + 1) // 2):
+                self._drop_one()
+            fd = os.open(f"{self._root}/{path}", flags, 0o644)
+        file = self._files[path] = OpenFile(fd)
+        self._tree.add(path)
+        return file
+
+    def move(self, old: str, new: str) -> None:
+        """Note the new name of a file or directory. Open descriptors stay valid."""
+        for path in self._tree.pop(old):
+            if file := self._files.pop(path, None):
+                name = moved(path, old, new)
+                self._files[name] = file
+                self._tree.add(name)
+
+    def close(self, path: str) -> None:
+        """Close a file if it is open."""
+        if file := self._files.pop(path, None):
+            self._tree.discard(path)
+            os.close(file.fd)
+
+    def close_below(self, path: str) -> None:
+        """Close a file, or all files in a directory. "" closes all files."""
+        for known in self._tree.pop(path):
+            self.close(known)
+
+    def _drop_one(self) -> None:
+        oldest = itertools.islice(self._files, LOOKED_AT)
+        path = next((path for path in oldest if path not in self._dirty), next(iter(self._files)))
+        self.close(path)

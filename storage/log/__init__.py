@@ -1,0 +1,1 @@
+"""The log of a partition: segments, reads, recovery, and the state of its producers and leader epochs."""

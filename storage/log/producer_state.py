@@ -1,0 +1,224 @@
+"""The states of the idempotent producers of one partition, computed from its log alone.
+
+A producer numbers its records. The leader accepts each sequence number once and in order, and answers a repeated batch
+with the offsets of the first attempt (invariant P22 of the simulator). Every replica computes the states from the batch
+headers, so each new leader decides in the same way. A snapshot makes the replay shorter: the snapshot at offset s and a
+replay from s give the same states as a replay of the whole log (P24). Only `apply` changes the states, after the disk
+has taken the batch (KAFKA-6683).
+
+An unknown producer must begin at sequence 0, unless its earlier batches may be gone: the log start has moved, or old
+states have expired. Then it may begin at any sequence, as in Kafka. Kafka clients may always begin at any sequence,
+because they continue to count when their topic is deleted and created again. A transaction marker ends the detection of
+duplicates: the sequence continues, but no batch before the marker counts as a duplicate.
+
+The state of a producer expires when it has written nothing for `producer.id.expiration.ms`. As in Kafka, each replica
+uses its own clock for that. The timestamps of the records come from clients, and a copy of old records has old
+timestamps.
+"""
+
+from __future__ import annotations
+
+import struct
+from enum import Enum
+from itertools import takewhile
+from typing import NamedTuple
+
+import msgspec
+from crc32c import crc32c
+
+from ..records.batch import MAX_SEQUENCE, BatchHeader
+
+LEVEL = 1  # version of the snapshot format
+REMEMBERED = 5  # batches per producer: as many as a client may have in flight
+# After a start, states are kept for at least this time: a client may be about to send a batch again.
+REPEATS_MS = 600_000
+
+
+class SequenceCheck(Enum):
+    NEW = "new"
+    DUPLICATE = "duplicate"
+    OUT_OF_ORDER = "out of order"
+    FENCED = "fenced"
+
+
+class SequenceVerdict(NamedTuple):
+    check: SequenceCheck
+    base_offset: int = -1  # of the original batch, for a duplicate
+    last_offset: int = -1
+    timestamp: int = -1
+    sentence: str = ""  # the reason of a refusal
+
+
+class Remembered(msgspec.Struct, frozen=True, array_like=True):
+    """A batch that its producer may send again."""
+
+    base_sequence: int
+    last_sequence: int
+    base_offset: int
+    last_offset: int
+    timestamp: int
+
+
+class ProducerState(msgspec.Struct, frozen=True, array_like=True):
+    epoch: int
+    last_sequence: int  # -1: the next sequence is 0
+    last_timestamp: int
+    batches: tuple[Remembered, ...]
+
+
+class _Snapshot(msgspec.Struct, frozen=True, array_like=True):
+    level: int
+    offset: int
+    forgotten: bool
+    states: dict[int, ProducerState]
+
+
+_CRC = struct.Struct(">I")
+_NEW = SequenceVerdict(SequenceCheck.NEW)
+_decoder = msgspec.msgpack.Decoder(_Snapshot)
+_level_decoder = msgspec.msgpack.Decoder(list[object])
+
+
+class ProducerStates:
+    """The states of all producers of one partition."""
+
+    def __init__(self) -> None:
+        self.states: dict[int, ProducerState] = {}
+        self.forgotten = False  # whether any state has expired
+        self._wrote: dict[int, None] = {}  # producers that have written since the last call of `expire`
+        # When each producer wrote last, the oldest first; None before the first call of `expire`.
+        self._seen: dict[int, int] | None = None
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ProducerStates) and (self.states, self.forgotten) == (other.states, other.forgotten)
+
+    __hash__ = None  # type: ignore[assignment]
+
+    def check(self, header: BatchHeader, log_start: int = 0, *, anywhere: bool = False) -> SequenceVerdict:
+        """Return whether this batch may be appended now. Changes nothing. With `anywhere`, a new producer may begin at
+        any sequence.
+        """
+        pid, epoch, sequence = header.producer_id, header.producer_epoch, header.base_sequence
+        if pid < 0 or header.is_control:
+            return _NEW
+        if epoch < 0 or sequence < 0:
+            return SequenceVerdict(
+                SequenceCheck.OUT_OF_ORDER, sentence=f"producer {pid} sent epoch {epoch} and sequence {sequence}"
+            )
+        state = self.states.get(pid)
+        if state is None:
+            if sequence == 0 or anywhere or self.forgotten or log_start > 0:
+                return _NEW
+            return SequenceVerdict(
+                SequenceCheck.OUT_OF_ORDER, sentence=f"producer {pid} is not known and began at sequence {sequence}"
+            )
+        if epoch < state.epoch:
+            return SequenceVerdict(
+                SequenceCheck.FENCED, sentence=f"producer {pid} sent epoch {epoch}, its newest is {state.epoch}"
+            )
+        if epoch > state.epoch:
+            if sequence == 0:
+                return _NEW
+            return SequenceVerdict(
+                SequenceCheck.OUT_OF_ORDER, sentence=f"producer {pid} began epoch {epoch} at sequence {sequence}"
+            )
+        expected = (state.last_sequence + 1) & MAX_SEQUENCE
+        if sequence == expected:
+            return _NEW
+        for batch in state.batches:
+            if batch.base_sequence == sequence and batch.last_sequence == header.last_sequence:
+                return SequenceVerdict(SequenceCheck.DUPLICATE, batch.base_offset, batch.last_offset, batch.timestamp)
+        return SequenceVerdict(
+            SequenceCheck.OUT_OF_ORDER, sentence=f"producer {pid} sent sequence {sequence}, expected {expected}"
+        )
+
+    def apply(self, header: BatchHeader) -> None:
+        """Update the state of the producer after its batch was appended at its final offset."""
+        pid, epoch = header.producer_id, header.producer_epoch
+        if pid < 0:
+            return
+        self._wrote[pid] = None
+        state = self.states.get(pid)
+        same = state if state is not None and state.epoch == epoch else None
+        if header.is_control:
+            last = same.last_sequence if same else -1
+            self.states[pid] = ProducerState(epoch, last, header.max_timestamp, ())
+            return
+        base = header.base_offset
+        batch = Remembered(
+            header.base_sequence, header.last_sequence, base, base + header.last_offset_delta, header.max_timestamp
+        )
+        batches = (*same.batches[1 - REMEMBERED :], batch) if same else (batch,)
+        self.states[pid] = ProducerState(epoch, batch.last_sequence, batch.timestamp, batches)
+
+    def expire(self, now_ms: int, wall_ms: int, expiration_ms: int) -> int:
+        """Remove the states of producers that have written nothing for `expiration_ms`, and return their number. Call
+        this regularly.
+
+        `now_ms` is from a monotonic clock. The work is proportional to the number of producers that wrote since the
+        last call or expire now. For states that were read from the log after a start or a truncation, the age is
+        computed from their timestamps. They are still kept for at least REPEATS_MS.
+        """
+        seen = self._seen
+        if seen is None:
+            oldest = expiration_ms - min(REPEATS_MS, expiration_ms)
+            ages = {pid: min(max(0, wall_ms - one.last_timestamp), oldest) for pid, one in self.states.items()}
+            seen = {pid: now_ms - ages[pid] for pid in sorted(ages, key=ages.__getitem__, reverse=True)}
+        else:
+            for pid in self._wrote:
+                seen.pop(pid, None)
+                seen[pid] = now_ms
+        self._wrote = {}
+        old = [pid for pid, _ in takewhile(lambda last: now_ms - last[1] >= expiration_ms, seen.items())]
+        for pid in old:
+            del seen[pid], self.states[pid]
+        if len(old) > len(self.states):  # a dictionary that shrinks keeps its memory
+            seen, self.states = dict(seen), dict(self.states)
+        self._seen = seen
+        self.forgotten = self.forgotten or bool(old)
+        return len(old)
+
+    def age(self, ms: int) -> None:
+        """Let the producers count as silent for `ms` longer than at the last call of `expire`."""
+        if self._seen is not None:
+            self._seen = {pid: at - ms for pid, at in self._seen.items()}
+
+    def before(self, offset: int, most: int) -> ProducerStates:
+        """Return the states that come from batches below `offset`, for the `most` producers that wrote last.
+
+        A follower that begins with these states and copies the log from `offset` on gets the same states as a replica
+        with the whole log.
+        """
+        known = ProducerStates()
+        known.forgotten = self.forgotten
+        for pid, state in self.states.items():
+            batches = tuple(batch for batch in state.batches if batch.last_offset < offset)
+            if batches:
+                last = batches[-1]
+                known.states[pid] = ProducerState(state.epoch, last.last_sequence, last.timestamp, batches)
+        if len(known.states) > most:
+            newest = sorted(known.states, key=lambda pid: known.states[pid].batches[-1].base_offset)[-most:]
+            known.states = {pid: known.states[pid] for pid in newest}
+            known.forgotten = True
+        return known
+
+    def encode(self, offset: int) -> bytes:
+        """Encode a snapshot: the states after all batches below `offset`."""
+        body = msgspec.msgpack.encode(_Snapshot(LEVEL, offset, self.forgotten, dict(sorted(self.states.items()))))
+        return _CRC.pack(crc32c(body)) + body
+
+    @classmethod
+    def decode(cls, data: bytes) -> tuple[int, ProducerStates]:
+        """Return (offset, states) of a snapshot. Raises ValueError with a sentence if it cannot be used."""
+        if len(data) < _CRC.size or crc32c(data[_CRC.size :]) != _CRC.unpack_from(data)[0]:
+            raise ValueError("the CRC of the producer snapshot is wrong")
+        try:
+            level = _level_decoder.decode(data[_CRC.size :])[0]
+            if level != LEVEL:
+                raise ValueError(f"the producer snapshot has level {level}, expected {LEVEL}")
+            snapshot = _decoder.decode(data[_CRC.size :])
+        except (msgspec.MsgspecError, IndexError) as error:
+            raise ValueError(f"the producer snapshot is malformed: {error}") from None
+        states = cls()
+        states.states, states.forgotten = snapshot.states, snapshot.forgotten
+        return snapshot.offset, states

@@ -1,0 +1,141 @@
+"""Replaces old segments by a cleaned one, so that the log is complete after a crash at any step.
+
+A cleaned segment replaces a *group* of neighbouring sealed segments. It covers their offsets from the base of the first
+to the end of the last. Each step begins when the step before is durable. The names of the files alone show how far a
+replacement came:
+
+    written   `<base>.cleaned` has all records that remain of the group. The next start deletes this file.
+    decided   The file has the name `<base>-<end>.swap`. From here on the replacement is certain. After a crash the next
+              start finds this name, deletes every segment that begins within its range, and continues below.
+    emptied   The old segments are deleted. The log reads the swap file.
+    named     The swap file gets the normal name of a segment. The deletion of the old file with this name is already
+              durable, so that file cannot come back.
+
+The file `compaction` says that the log may have gaps, and below which offset tombstones may have been removed. It is
+durable before the first gap, so a gap in a log without this file is damage. Its offset is durable before the first of
+these tombstones is removed, and never decreases. Followers that copy from this log must know it (`purged`, see
+`actors/broker/tombstones`).
+
+Only one replacement runs at a time. Between "decided" and "emptied" the log deletes no segments at its start.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Sequence
+
+import msgspec
+
+from ..disk.interface import Generation
+from .segment import Segment, index_path, log_path, swap_path, timeindex_path
+from .segment_chain import SegmentChain
+
+
+class _Swap(msgspec.Struct):
+    """A replacement that is in the step "written" or "decided"."""
+
+    group: list[Segment]
+    segment: Segment
+    generation: Generation  # this step is durable when this generation is flushed
+    decided: bool = False
+
+
+class SegmentSwapper:
+    """Replaces the segments of one log."""
+
+    def __init__(self, chain: SegmentChain) -> None:
+        self._chain = chain
+        self._swap: _Swap | None = None
+        # Swap files that keep their name until the deletion of the old segments is durable.
+        self._unnamed: list[tuple[Segment, Generation]] = []
+        self._named = Generation(0)  # the generation of the last rename to a normal name
+
+    @property
+    def swapping(self) -> bool:
+        """Whether a replacement is in progress. `synced` continues it."""
+        return self._swap is not None or bool(self._unnamed) or self._named > self._chain.disk.synced
+
+    def replace_group(self, group: Sequence[Segment], cleaned: Segment, purged: int) -> None:
+        """Begin to replace a group by a completely written segment, whose path ends with `.cleaned`.
+
+        If the log loses a segment of the group before the step "decided", the replacement is cancelled.
+        """
+        chain = self._chain
+        assert not self.swapping, "one replacement at a time"
+        assert (cleaned.base, cleaned.end) == (group[0].base, group[-1].end), "it has other offsets than the group"
+        chain.compact(max(purged, chain.purged, 0))
+        self._swap = _Swap(list(group), cleaned, chain.disk.written)
+
+    @property
+    def decided(self) -> bool:
+        """Whether a replacement is certain, but not installed yet. No segment at the log start may be deleted then."""
+        return self._swap is not None and self._swap.decided
+
+    def synced(self, generation: Generation) -> None:
+        """Continue with the next step after every write up to `generation` is durable."""
+        chain = self._chain
+        swap = self._swap
+        if swap is not None and swap.generation <= generation:
+            if not swap.decided:
+                self._decide(swap)
+            else:
+                self._swap = None
+                self._install(swap)
+        waiting = self._unnamed
+        self._unnamed = [(segment, emptied) for segment, emptied in waiting if emptied > generation]
+        for segment, emptied in waiting:
+            if emptied <= generation and segment in chain.segments:
+                name = log_path(chain.directory, segment.base)
+                self._named = chain.disk.rename(segment.path, name)
+                segment.path = name
+
+    def _decide(self, swap: _Swap) -> None:
+        chain = self._chain
+        if not chain.has_sealed(swap.group):
+            self.abandon()
+            return
+        segment = swap.segment
+        path = swap_path(chain.directory, segment.base, segment.end)
+        chain.disk.rename(segment.path, path)
+        segment.path, swap.decided = path, True
+        for old in swap.group:  # the new segment must not use the indexes of the old ones
+            for index in (index_path(chain.directory, old.base), timeindex_path(chain.directory, old.base)):
+                chain.disk.delete(index)
+            old.unload()
+            old.index_saved = old.times_saved = 0
+        chain.loaded = deque(segment for segment in chain.loaded if segment not in swap.group)
+        chain.cursors.clear()
+        swap.generation = chain.disk.written
+
+    def _install(self, swap: _Swap) -> None:
+        """Read the new segment from now on. The producer snapshots of the old segments stay, because they are still
+        correct.
+        """
+        chain = self._chain
+        assert chain.has_sealed(swap.group), "nothing is taken from a group that is being replaced"
+        place, count = bisect_left(chain.bases, swap.group[0].base), len(swap.group)
+        chain.segments[place : place + count] = [swap.segment]
+        chain.bases[place : place + count] = [swap.segment.base]
+        chain.cursors.clear()
+        chain.tail.forget_below(swap.segment.end)
+        chain.save_index(swap.segment, lazy=False)
+        swap.segment.unload()
+        for old in swap.group:
+            chain.disk.delete(old.path)
+        self.rename_later(swap.segment)
+
+    def rename_later(self, segment: Segment) -> None:
+        """Give a swap file the normal name of a segment when everything that was written so far is durable."""
+        self._unnamed.append((segment, self._chain.disk.written))
+
+    def abandon_beyond(self, offset: int) -> None:
+        """Cancel a replacement that a truncation to `offset` would cut."""
+        if self._swap is not None and self._swap.segment.end > offset:
+            self.abandon()
+
+    def abandon(self) -> None:
+        """Cancel a replacement that is not installed yet, because the log has changed."""
+        if self._swap is not None:
+            self._chain.disk.delete(self._swap.segment.path)
+            self._swap = None

@@ -1,0 +1,35 @@
+"""A command that waits for new events ends when the reader of its output has gone."""
+
+import os
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from barnabas.cli.common.polling import pause
+
+
+def test_a_pause_ends_when_the_reader_has_gone(monkeypatch: pytest.MonkeyPatch) -> None:
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer, "w") as out:
+        monkeypatch.setattr(sys, "stdout", out)
+        with pytest.raises(BrokenPipeError):
+            pause(3600)  # longer than a test may take
+
+
+def test_a_pause_lasts_while_somebody_reads(monkeypatch: pytest.MonkeyPatch) -> None:
+    reader, writer = os.pipe()
+    with os.fdopen(reader), os.fdopen(writer, "w") as out:
+        monkeypatch.setattr(sys, "stdout", out)
+        before = time.monotonic()
+        pause(0.05)
+    assert time.monotonic() - before >= 0.05
+
+
+def test_a_file_and_nothing_at_all_are_waited_with(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with (tmp_path / "out").open("w") as out:
+        monkeypatch.setattr(sys, "stdout", out)
+        pause(0.01)
+    pause(0.01)  # the pipe is closed now

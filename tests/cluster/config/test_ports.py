@@ -1,0 +1,125 @@
+"""The ports of a cluster: the configured ones, the previous ones, or free ones, even if other programs search for ports
+at the same time.
+"""
+
+import random
+import shutil
+import socket
+import textwrap
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+
+from barnabas.cluster.config.addresses import PORTS, Endpoint, free_ports, is_taken
+from barnabas.cluster.config.loading import ClusterConfig, local, parse
+from barnabas.cluster.directory.formatting import format_cluster
+from barnabas.cluster.directory.layout import PortsTaken
+from barnabas.cluster.directory.process_registry import living
+from barnabas.cluster.launch.startup import start
+from barnabas.cluster.launch.supervisor import choosing_ports
+from barnabas.cluster.node.threads import EmbeddedCluster
+from support.real_clusters import Home, home
+
+
+@pytest.fixture
+def place(tmp_path: Path) -> Iterator[Home]:
+    with home(tmp_path) as made:
+        yield made
+
+
+def listener(endpoint: Endpoint) -> socket.socket:
+    """Another program that listens on this port."""
+    return socket.create_server((endpoint.host, endpoint.port))
+
+
+def ports(config: ClusterConfig) -> set[int]:
+    return {endpoint.port for node in config.nodes for endpoint in node.endpoints}
+
+
+def test_free_ports_do_not_depend_on_the_seed_of_the_program() -> None:
+    found = []
+    for _ in range(2):
+        random.seed(42)
+        found.append(free_ports([Endpoint("127.0.0.1", 0)] * 20))
+    assert found[0] != found[1]
+    assert all(PORTS[0] <= endpoint.port <= PORTS[1] for endpoint in found[0])
+
+
+def test_four_test_workers_with_one_seed_each_have_a_cluster(place: Home) -> None:
+    """`pytest -n 4` does this if a session fixture calls `random.seed(42)`."""
+    code = """
+    import random, sys
+    from barnabas import Cluster
+
+    random.seed(42)
+    with Cluster(brokers=1) as cluster:
+        cluster.create_topic("orders")
+        print("serves", flush=True)
+        sys.stdin.readline()
+    """
+    with ExitStack() as stack:
+        workers = [stack.enter_context(place.python(textwrap.dedent(code))) for _ in range(4)]
+        ended = [worker.communicate(timeout=90) for worker in workers]
+    assert ended == [("serves\n", "")] * 4
+
+
+def test_a_port_that_another_program_takes_before_the_node_has_it_is_replaced(tmp_path: Path) -> None:
+    config = local(1, data=str(tmp_path))
+    seen: list[ClusterConfig] = []
+
+    def attempt() -> None:
+        formatted = format_cluster(config)
+        seen.append(formatted.config)
+        cluster = EmbeddedCluster(formatted)
+        try:
+            if len(seen) == 1:
+                other.enter_context(closing(listener(formatted.config.node(1).endpoint)))
+            start(formatted, cluster)
+        finally:
+            cluster.kill_all()
+
+    with ExitStack() as other:
+        choosing_ports(attempt)
+    assert len(seen) == 2
+    assert not ports(seen[0]) & ports(seen[1])
+
+
+def test_a_port_that_the_file_asks_for_is_not_replaced(tmp_path: Path) -> None:
+    [asked] = free_ports([Endpoint("127.0.0.1", 0)])
+    config = parse(f'[[node]]\nid = 1\naddress = "{asked}"\n').with_data(str(tmp_path))
+    first = format_cluster(config)
+    with closing(listener(asked)):
+        assert is_taken(asked)
+        second = format_cluster(config)
+        assert second == first
+        with pytest.raises(Exception, match="stop what listens there") as caught:
+            start(second, EmbeddedCluster(second))
+    assert not isinstance(caught.value, PortsTaken)
+    assert not is_taken(asked)
+
+
+def test_free_ports_are_kept_until_another_program_has_one_of_them(tmp_path: Path) -> None:
+    first = format_cluster(local(3, data=str(tmp_path)))
+    assert format_cluster(first.asked) == first
+    with closing(listener(first.config.node(2).endpoint)):
+        second = format_cluster(first.asked)
+    assert not ports(first.config) & ports(second.config)
+    assert (second.cluster_id, second.directories) == (first.cluster_id, first.directories)
+
+
+def test_a_copy_of_a_running_cluster_starts_beside_it(place: Home) -> None:
+    (place.directory / "c.toml").write_text("[[node]]\nid = 1\n")
+    assert place.barnabas("up", "--detach", "c.toml", "--data", "data").code == 0
+    try:
+        [original] = living(place.directory / "data")
+        shutil.copytree(place.directory / "data", place.directory / "copy")
+        assert living(place.directory / "copy") == []
+        begun = place.barnabas("up", "--detach", "--data", "copy")
+        assert (begun.code, begun.err) == (0, "")
+        down = place.barnabas("down", "--data", "copy")
+        assert (down.code, down.out) == (0, f"stopped 1 node in {place.directory}/copy\n")
+        assert original.alive()
+    finally:
+        place.barnabas("down", "--data", "data")

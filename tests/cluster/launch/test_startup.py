@@ -1,0 +1,203 @@
+"""The order in which nodes of a cluster start, and what the others do if one node cannot start.
+
+The first tests use a launcher that plays the messages of nodes, with its own clock. The others start real clusters from
+directories in which one node has lost something.
+"""
+
+import shutil
+import textwrap
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from barnabas.cluster.config.loading import local
+from barnabas.cluster.directory.formatting import format_cluster
+from barnabas.cluster.directory.layout import ClusterRefused, FormattedCluster
+from barnabas.cluster.directory.process_registry import living
+from barnabas.cluster.launch.startup import PATIENCE, start
+from barnabas.cluster.node.reports import NodeReport
+from support.real_clusters import Home, home
+
+BROKEN = "node 2 cannot start: its disk is gone."
+
+
+class Played:
+    """A launcher whose nodes send these messages after the given numbers of seconds, and then nothing more."""
+
+    def __init__(self, *told: tuple[float, NodeReport]) -> None:
+        self.now = 0.0
+        self._told = list(told)
+
+    def start(self, node: int) -> int:
+        return 100 + node
+
+    def reports(self, timeout: float | None = None) -> Iterator[NodeReport]:
+        assert timeout is not None
+        pause, report = self._told[0] if self._told else (timeout + 1, None)
+        if report is None or pause > timeout:
+            self.now += timeout
+            self._told[:1] = [(pause - timeout, report)] if report is not None else []
+            return
+        self.now += pause
+        del self._told[0]
+        yield report
+
+
+@pytest.fixture
+def three(tmp_path: Path) -> FormattedCluster:
+    """Return three nodes that have run before."""
+    formatted = format_cluster(local(3, data=str(tmp_path)))
+    for node in formatted.config.nodes:
+        (formatted.config.data_of(node) / "metadata").mkdir()
+    return formatted
+
+
+def serves(node: int) -> NodeReport:
+    return NodeReport("unfenced", node)
+
+
+def test_the_waiting_goes_on_while_one_node_makes_progress(three: FormattedCluster) -> None:
+    slow = [(PATIENCE - 1, NodeReport("progress", 3, f"it has read {read} of 90 logs")) for read in range(90)]
+    nodes = Played((1, serves(1)), (1, serves(2)), *slow, (PATIENCE - 1, serves(3)))
+    said: list[str] = []
+    started = start(three, nodes, say=said.append, clock=lambda: nodes.now)
+    assert (started.serving, started.troubles) == ((1, 2, 3), ())
+    assert nodes.now > 80 * PATIENCE / 2
+    assert said[-1] == "node 3 is starting: it has read 89 of 90 logs"
+
+
+def test_a_node_without_progress_is_named_with_what_it_does_and_left_alone(three: FormattedCluster) -> None:
+    nodes = Played((1, serves(1)), (1, serves(2)), (1, NodeReport("progress", 3, "it has read 4 of 90 logs")))
+    started = start(three, nodes, clock=lambda: nodes.now)
+    assert started.serving == (1, 2)
+    log = three.directory / "node-3" / "node.log"
+    assert started.troubles == (
+        f"node 3 is running, but has made no progress for 30 s (it has read 4 of 90 logs): see {log}.",
+    )
+    assert nodes.now == pytest.approx(3 + PATIENCE)
+
+
+def test_what_an_earlier_process_or_another_node_tells_is_no_progress(three: FormattedCluster) -> None:
+    nodes = Played(*[(20, NodeReport("ended", 1, "killed by SIGKILL", pid=7)), (20, NodeReport("progress", 9))] * 5)
+    started = start(three, nodes, clock=lambda: nodes.now)
+    assert (started.serving, len(started.troubles)) == ((), 3)
+    assert nodes.now == pytest.approx(PATIENCE)
+
+
+def test_the_others_serve_without_a_node_that_cannot_start(three: FormattedCluster) -> None:
+    ended = NodeReport("ended", 2, "exit code 1", pid=102)
+    nodes = Played((1, NodeReport("failed", 2, BROKEN)), (0, ended), (1, serves(1)), (1, serves(3)))
+    started = start(three, nodes, clock=lambda: nodes.now)
+    assert started == ((1, 3), (BROKEN,), (ended,))
+
+
+def test_a_start_is_refused_as_soon_as_no_majority_of_controllers_is_left(three: FormattedCluster) -> None:
+    nodes = Played((1, NodeReport("failed", 2, BROKEN)), (1, NodeReport("ended", 3, "exit code 70", pid=103)))
+    with pytest.raises(ClusterRefused) as caught:
+        start(three, nodes, clock=lambda: nodes.now)
+    log = three.directory / "node-3" / "node.log"
+    assert str(caught.value) == (
+        f"{BROKEN} node 3 ended while it started (exit code 70): see {log}. The other nodes cannot serve without them."
+    )
+
+
+def test_the_first_start_is_all_or_nothing(tmp_path: Path) -> None:
+    nodes = Played((1, NodeReport("failed", 2, BROKEN)), (1, serves(1)), (1, serves(3)))
+    with pytest.raises(ClusterRefused, match=BROKEN):
+        start(format_cluster(local(3, data=str(tmp_path))), nodes, clock=lambda: nodes.now)
+
+
+# --- Real clusters ---
+
+
+@pytest.fixture(scope="module")
+def used(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return the data directory of three stopped nodes with 20 records."""
+    directory = tmp_path_factory.mktemp("used")
+    code = """
+    from barnabas import Cluster
+    with Cluster(brokers=3, data="data") as cluster:
+        cluster.create_topic("orders", partitions=2)
+        with cluster.producer() as producer:
+            for number in range(20):
+                producer.send("orders", b"%d" % number, partition=number % 2).result(30)
+    """
+    with home(directory) as made, made.python(textwrap.dedent(code)) as program:
+        out, err = program.communicate(timeout=90)
+        assert (out, err, program.returncode) == ("", "", 0)
+    return directory / "data"
+
+
+@pytest.fixture
+def place(tmp_path: Path, used: Path) -> Iterator[Home]:
+    with home(tmp_path) as made:
+        shutil.copytree(used, tmp_path / "data")
+        yield made
+
+
+def gone(node: Path) -> None:
+    shutil.rmtree(node)
+
+
+def zeroed(node: Path) -> None:
+    path = node / "meta.properties"
+    path.write_bytes(bytes(path.stat().st_size))
+
+
+def emptied(node: Path) -> None:
+    (node / "metadata" / "quorum-state").write_bytes(b"")
+
+
+@pytest.mark.parametrize(
+    ("damage", "reason"),
+    [
+        (
+            gone,
+            "this controller has voted before: mount its disk, or restore the directory from a backup.",
+        ),
+        (zeroed, "cannot be used: meta.properties is damaged: restore it from a backup."),
+        (emptied, "might vote twice: restore the node's data directory from a backup."),
+    ],
+)
+def test_two_nodes_serve_every_record_when_the_third_has_lost_its_disk_or_a_file(
+    place: Home, damage: Callable[[Path], None], reason: str
+) -> None:
+    damage(place.directory / "data" / "node-2")
+    up = place.barnabas("up", "--detach", "--data", "data")
+    try:
+        assert up.code == 0, up
+        assert up.err.startswith("barnabas: node 2 ")
+        assert up.err.endswith(f"{reason}\n")
+        assert up.err.count("\n") == 1
+        assert [process.node for process in living(place.directory / "data")] == [1, 3]
+        second = msgspec.json.decode(place.barnabas("ps", "--json", "--data", "data").out)[1]
+        assert (second["state"], second["pid"]) == ("dead", None)
+        assert f"barnabas: {second['reason'].removesuffix('.')}.\n" == up.err
+        assert second["reason"] in place.barnabas("ps", "--data", "data").out
+        written = place.barnabas("produce", "orders", "--data", "data", given="".join(f"{n}\n" for n in range(20, 30)))
+        assert written.code == 0, written
+        read = place.barnabas("consume", "orders", "--data", "data", "--from-beginning", "--to-end")
+        assert sorted(map(int, read.out.split())) == list(range(30))
+    finally:
+        place.barnabas("down", "--data", "data")
+
+
+def test_a_program_is_warned_of_a_node_that_cannot_start(place: Home) -> None:
+    gone(place.directory / "data" / "node-3")
+    code = """
+    import warnings
+    from barnabas import Cluster
+    from barnabas.cluster.directory.layout import ClusterRefused
+
+    with warnings.catch_warnings(record=True) as caught, Cluster(brokers=3, data="data", isolation="thread") as cluster:
+        print(cluster.alive(), [warning.category.__name__ for warning in caught])
+        try:
+            cluster.restart(3)
+        except ClusterRefused as refusal:
+            print("this controller has voted before" in str(refusal), cluster.alive())
+    """
+    with place.python(textwrap.dedent(code)) as program:
+        out, err = program.communicate(timeout=90)
+    assert (out, err) == ("[1, 2] ['RuntimeWarning']\nTrue [1, 2]\n", "")

@@ -1,0 +1,444 @@
+"""All sockets of one node.
+
+A node may bind one ROUTER socket, which receives requests and sends replies. It opens one DEALER socket for each
+endpoint that it sends requests to. It may bind one PUB socket for broadcasts, and has one SUB socket for all
+broadcasters. Messages may be lost: a message that cannot be sent soon is dropped and counted (`send_budget.Counters`).
+Invalid messages from outside are also dropped and counted, and never raise an exception.
+
+The file descriptor of a ZeroMQ socket is edge-triggered: it signals only that something has changed. ZMQ_EVENTS tells
+whether the socket is readable or writable. Each send or receive may consume a signal that the event loop still needs.
+So after each group of sends and receives, the caller must call `settle`, which reads ZMQ_EVENTS of all sockets that
+were used. Without this call the loop may wait forever although there are messages.
+
+Endpoints are names. With `dial`, the node connects to another address for an endpoint, for example to a proxy. The peer
+and its replies keep the name of the endpoint.
+
+The origin of a request is its route (`@...`). The origin of a reply is the endpoint of its DEALER socket, whatever
+sender the envelope names. The origin of a broadcast is the sender in its envelope, because a PUB socket has another
+port than its node. Broadcasts only contain hints, and they come from endpoints that this node chose.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Protocol
+
+import msgspec
+import zmq
+
+from ...actors.kernel import Address, node_of
+from ...actors.messages import Envelope
+from ...storage.disk.interface import Buffer
+from ..codec import REFUSAL, AnotherVersion, Codec, ProtocolError
+from ..wrong_port import redirected_port
+from .failure_detector import FailureDetector
+from .flags import AT_ONCE, READABLE, WRITABLE, events_of
+from .inbox import Inbox
+from .options import bind, new_context, new_socket
+from .peers import IDLE_SECONDS, Peer
+from .routes import Routes
+from .send_budget import MAX_AGE, MAX_FRAME, Counters, sendable, size_of
+from .socket_monitor import SocketMonitor
+
+SWEEP_SECONDS = 10.0
+"""Seconds between two searches for idle connections."""
+
+
+Received = tuple[Envelope, str]
+"""A message for the node, and its origin."""
+
+
+class Listener(Protocol):
+    """Gets notifications from the sockets. Its methods may send messages, but only `turn_now` may make other calls to
+    the sockets.
+    """
+
+    def ready(self) -> None:
+        """There may be messages to `receive`."""
+        ...
+
+    def turn_now(self) -> None:
+        """Like `ready`, but the event loop itself has called, so the listener may use the sockets at once."""
+        ...
+
+    def peer_disconnected(self, endpoint: str) -> Callable[[], None]:
+        """The connection to a watched peer has just dropped. The returned function is called if the peer turns out to
+        be dead.
+        """
+        ...
+
+    def peer_back(self, endpoint: str) -> None:
+        """The connection to a watched peer had dropped, and works again."""
+        ...
+
+    def route_gone(self, route: str) -> None:
+        """The connection of a route has closed."""
+        ...
+
+    def redirected(self, endpoint: str, native: str) -> None:
+        """The endpoint is a Kafka port, and the native port of its broker is at `native`."""
+        ...
+
+    def another_version(self, endpoint: str, error: AnotherVersion) -> None:
+        """The node at this endpoint runs another release. The endpoint is "" if the peer is a node or client that sent
+        a request to this node.
+        """
+        ...
+
+
+class _Line:
+    """A socket that the node reads from, with its state in the event loop."""
+
+    __slots__ = ("descriptor", "inbox", "peer", "queued", "socket")
+
+    def __init__(self, socket: zmq.Socket[bytes], inbox: Inbox, peer: Peer | None = None) -> None:
+        self.socket = socket
+        self.descriptor = int(socket.get(zmq.FD))
+        self.inbox = inbox
+        self.peer = peer
+        self.queued = False  # it is in the queue of readable sockets
+
+
+class Sockets:
+    """The sockets of one node. The module's docstring explains their use. All methods run on the event
+    loop's thread.
+    """
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        listener: Listener,
+        topics: Mapping[str, str],
+        *,
+        watch_all: bool = False,
+        insecure: bool = False,
+        dial: Mapping[str, str] | None = None,
+    ) -> None:
+        self.counters = Counters()
+        self._loop = loop
+        self._listener = listener
+        self._topics = {topic.encode(): actor for topic, actor in topics.items()}
+        self._watch_all = watch_all
+        self._insecure = insecure
+        self._dial = dict(dial or {})  # endpoint -> the address to connect to instead, for a proxy
+        self._context = new_context()
+        self._codec = Codec()
+        self._routes: Routes | None = None  # None: this node does not listen
+        self._router: _Line | None = None
+        self._publisher: zmq.Socket[bytes] | None = None
+        self._subscriber: _Line | None = None  # opened with the first subscription
+        self._subscribed: set[str] = set()
+        self._peers: dict[str, _Line] = {}
+        self.readable: deque[_Line] = deque()  # call `receive` while there are any
+        self.touched: dict[_Line, None] = {}  # their ZMQ_EVENTS must be read again: call `settle` if there are any
+        self._watcher = FailureDetector(loop, self._context, listener.peer_disconnected, listener.peer_back)
+        self._expiry: asyncio.TimerHandle | None = None
+        self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep)
+        self._closed = False
+
+    # --- Opening ---
+
+    def bind(self, endpoint: str) -> str:
+        """Listen for requests. Return the endpoint with its real port. Raises TransportError."""
+        socket = new_socket(self._context, zmq.ROUTER, endpoint)
+        monitor = SocketMonitor(self._context, socket, zmq.EVENT_DISCONNECTED)
+        self._routes = Routes(socket, monitor, self.counters)
+        bound = bind(socket, endpoint, insecure=self._insecure)
+        self._router = self._open(_Line(socket, self._routes.inbox))
+        self._loop.add_reader(monitor.descriptor, self._read_routes, self._routes)
+        self._read_routes(self._routes)
+        return bound
+
+    def bind_broadcast(self, endpoint: str) -> str:
+        """Open the socket for broadcasts. Return its endpoint with the real port. Raises TransportError."""
+        self._publisher = new_socket(self._context, zmq.PUB, endpoint)
+        return bind(self._publisher, endpoint, insecure=self._insecure)
+
+    def subscribe(self, endpoint: str) -> None:
+        """Subscribe to the broadcasts of an endpoint. A second call does nothing. An invalid endpoint is
+        only counted.
+        """
+        if endpoint in self._subscribed:
+            return
+        self._subscribed.add(endpoint)
+        if self._subscriber is None:
+            socket = new_socket(self._context, zmq.SUB, endpoint)
+            for topic in self._topics:
+                socket.setsockopt(zmq.SUBSCRIBE, topic)
+            self._subscriber = self._open(_Line(socket, Inbox(socket, self.counters, labelled=True)))
+        if "[" in endpoint:
+            self._subscriber.socket.setsockopt(zmq.IPV6, 1)
+        if not _connect(self._subscriber.socket, self._place_of(endpoint)):
+            self.counters.foreign += 1
+
+    def unsubscribe(self, endpoint: str) -> None:
+        """End the subscription to an endpoint."""
+        if endpoint in self._subscribed and self._subscriber is not None:
+            self._subscribed.discard(endpoint)
+            _disconnect(self._subscriber.socket, self._place_of(endpoint))
+
+    def watch(self, endpoint: str) -> None:
+        """Keep a connection to a peer, and notify the listener when the peer has died. A second call does nothing."""
+        line = self._line_to(endpoint)
+        if line is not None and line.peer is not None:
+            line.peer.kept = True
+            with suppress(zmq.ZMQError):  # too many sockets: the peer's death is then detected by its session timeout
+                self._watcher.watch(line.peer)
+
+    def unwatch(self, endpoint: str) -> None:
+        """Stop watching a peer. Its connection may be closed when it is idle."""
+        line = self._peers.get(endpoint)
+        if line is not None and line.peer is not None:
+            line.peer.kept = False
+            if not self._watch_all:
+                self._watcher.unwatch(line.peer)
+
+    # --- Sending ---
+
+    def send(self, to: str, envelope: Envelope) -> None:
+        """Send a message to an endpoint or a route. It may be delayed or dropped. Call `settle` afterwards."""
+        frames = self._codec.encode(envelope)
+        size = len(frames[0]) if len(frames) == 1 else size_of(frames)
+        if size > MAX_FRAME and not sendable(frames, size):
+            self.counters.too_large += 1
+        elif to.startswith("@"):
+            self._reply(to, frames, size)
+        else:
+            self._ask(to, frames, size)
+
+    def publish(self, topic: str, envelope: Envelope) -> None:
+        """Send a message to all subscribers. Subscribers that read too slowly miss it."""
+        frames = self._codec.encode(envelope)
+        if not sendable(frames, size_of(frames)):
+            self.counters.too_large += 1
+        elif self._publisher is not None:
+            self._publisher.send_multipart([topic.encode(), *frames], AT_ONCE)
+            self.counters.published += 1
+
+    # --- Receiving ---
+
+    def receive(self) -> Received | None:
+        """Return the next message. The sockets take turns. Returns None if a message was refused, or if there is none.
+        Call `settle` afterwards.
+        """
+        line = self.readable.popleft()
+        line.queued = False
+        self.touched[line] = None
+        found = line.inbox.receive()
+        if found is None:
+            return None
+        label, frames = found
+        try:
+            envelope = self._codec.decode(frames)
+        except AnotherVersion as error:
+            self.counters.malformed += 1
+            self._refuse(line, label, error)
+            return None
+        except ProtocolError:
+            if not self._follow_redirection(line, frames):
+                self.counters.malformed += 1
+            return None
+        if line.peer is not None:
+            line.peer.used = self._loop.time()
+            self.counters.received += 1
+            return (envelope, line.peer.endpoint)
+        assert label is not None, "only a DEALER's messages have no label"
+        if line is self._subscriber:
+            return self._broadcast(label.bytes, envelope)
+        assert self._routes is not None, "a ROUTER's message"
+        self.counters.received += 1
+        return (envelope, self._routes.origin(label))
+
+    def settle(self) -> bool:
+        """Check all sockets that were used since the last call. Return whether there may be messages to `receive`."""
+        while self.touched:
+            touched, self.touched = self.touched, {}
+            for line in touched:
+                self._look(line)
+        return bool(self.readable)
+
+    # --- Closing ---
+
+    def close(self, linger_ms: int = 0) -> None:
+        """Close all sockets. Messages that ZeroMQ still holds may be sent for `linger_ms`. A second call
+        does nothing.
+        """
+        if self._closed:
+            return
+        self._closed = True
+        self._sweep_timer.cancel()
+        if self._expiry is not None:
+            self._expiry.cancel()
+        self._watcher.close()
+        if self._routes is not None:
+            self._loop.remove_reader(self._routes.monitor.descriptor)
+            if self._router is not None:
+                self._loop.remove_reader(self._router.descriptor)
+            self._routes.close(linger_ms)
+        if self._publisher is not None:
+            self._publisher.close(linger_ms)
+        if self._subscriber is not None:
+            self._loop.remove_reader(self._subscriber.descriptor)
+            self._subscriber.socket.close(0)
+        for line in list(self._peers.values()):
+            self._forget(line, linger_ms)
+        self.readable.clear()
+        self.touched.clear()
+        self._context.term()
+
+    # --- Internal ---
+
+    def _open(self, line: _Line) -> _Line:
+        self._loop.add_reader(line.descriptor, self._woken, line)
+        self.touched[line] = None
+        # messages that arrived before `add_reader` may not signal the descriptor
+        self._loop.call_soon(self._opened, line)
+        return line
+
+    def _woken(self, line: _Line) -> None:
+        """A signal usually means a message, so receive it first. The look at the socket follows after the reply."""
+        if line.queued:
+            self._look(line)  # resets the descriptor, which would keep waking a loop that takes no more messages
+        else:
+            line.queued = True
+            self.readable.append(line)
+        self._listener.turn_now()
+
+    def _opened(self, line: _Line) -> None:
+        if not self._closed and not line.socket.closed:
+            self._look(line)
+            if self.readable or self.touched:
+                self._listener.ready()
+
+    def _look(self, line: _Line) -> None:
+        events = events_of(line.socket)
+        if events & READABLE and not line.queued:
+            line.queued = True
+            self.readable.append(line)
+        if events & WRITABLE and line.peer is not None and line.peer.waiting:
+            line.peer.flush()
+            self.touched[line] = None
+
+    def _reply(self, to: str, frames: Sequence[Buffer], size: int) -> None:
+        if self._routes is None or self._router is None:
+            self.counters.unroutable += 1
+            return
+        self.touched[self._router] = None
+        if not self._routes.send(to, frames, size):
+            self._listener.route_gone(to)
+
+    def _ask(self, to: str, frames: list[Buffer], size: int) -> None:
+        line = self._peers.get(to) or self._line_to(to)
+        if line is None or line.peer is None:
+            self.counters.unroutable += 1
+            return
+        self.touched[line] = None
+        line.peer.send(frames, size, self._loop.time())
+        if line.peer.waiting and self._expiry is None:
+            self._expiry = self._loop.call_later(MAX_AGE, self._expire)
+
+    def _refuse(self, line: _Line, label: zmq.Frame | None, error: AnotherVersion) -> None:
+        """Answer a client of another release with this release's version, and notify the listener."""
+        if line.peer is not None:
+            self._listener.another_version(line.peer.endpoint, error)
+        elif self._routes is not None and line is self._router:
+            assert label is not None, "only a DEALER's messages have no label"
+            self._reply(self._routes.origin(label), REFUSAL, size_of(REFUSAL))
+            self._listener.another_version("", error)
+
+    def _follow_redirection(self, line: _Line, frames: Sequence[Buffer]) -> bool:
+        """If this is the answer of a Kafka port to a client, use the native port on the same host from now on. Requests
+        that were already sent are lost, and the client repeats them.
+        """
+        port = redirected_port(frames)
+        if port is None or line.peer is None or self._routes is not None:
+            return False
+        endpoint = line.peer.endpoint
+        self._dial[endpoint] = f"{line.peer.place.rpartition(':')[0]}:{port}"
+        self._listener.redirected(endpoint, self._dial[endpoint])
+        self._forget(line, 0)
+        return True
+
+    def _broadcast(self, topic: bytes, envelope: Envelope) -> Received | None:
+        actor = self._topics.get(topic)
+        origin = node_of(Address(envelope.sender))
+        if actor is None or not origin.startswith("tcp://"):
+            self.counters.foreign += 1
+            return None
+        self.counters.broadcasts += 1
+        return (msgspec.structs.replace(envelope, to=actor), origin)
+
+    def _line_to(self, endpoint: str) -> _Line | None:
+        """Return the connection to an endpoint. Open it if necessary. Return None if the endpoint is invalid."""
+        line = self._peers.get(endpoint)
+        if line is not None:
+            return line
+        if self._closed or not endpoint.startswith("tcp://"):
+            return None
+        try:
+            socket = new_socket(self._context, zmq.DEALER, endpoint)
+        except zmq.ZMQError:  # too many sockets: treat the peer as unreachable
+            return None
+        peer = Peer(endpoint, socket, self.counters, self._loop.time(), self._place_of(endpoint))
+        if self._watch_all:
+            with suppress(zmq.ZMQError):  # too many sockets: the peer's death is then detected by its session timeout
+                self._watcher.watch(peer)
+        line = self._peers[endpoint] = self._open(_Line(socket, peer.inbox, peer))
+        if not _connect(socket, peer.place):
+            self._forget(line, 0)
+            return None
+        return line
+
+    def _place_of(self, endpoint: str) -> str:
+        return self._dial.get(endpoint, endpoint)
+
+    def _forget(self, line: _Line, linger_ms: int) -> None:
+        assert line.peer is not None, "only peers are forgotten"
+        self._loop.remove_reader(line.descriptor)
+        self._watcher.unwatch(line.peer)
+        if line.queued:
+            self.readable.remove(line)
+        self.touched.pop(line, None)
+        del self._peers[line.peer.endpoint]
+        line.peer.close(linger_ms)
+
+    def _expire(self) -> None:
+        self._expiry = None
+        now = self._loop.time()
+        waiting = False
+        for line in self._peers.values():
+            if line.peer is not None and line.peer.waiting:
+                line.peer.expire(now)
+                waiting = waiting or bool(line.peer.waiting)
+        if waiting:
+            self._expiry = self._loop.call_later(MAX_AGE / 4, self._expire)
+
+    def _sweep(self) -> None:
+        self._sweep_timer = self._loop.call_later(SWEEP_SECONDS, self._sweep)
+        now = self._loop.time()
+        for line in list(self._peers.values()):
+            peer = line.peer
+            if peer is not None and not peer.kept and not peer.waiting and now - peer.used > IDLE_SECONDS:
+                self._forget(line, 0)
+
+    def _read_routes(self, routes: Routes) -> None:
+        for origin in routes.disconnected():
+            self._listener.route_gone(origin)
+
+
+def _connect(socket: zmq.Socket[bytes], endpoint: str) -> bool:
+    try:
+        socket.connect(endpoint)
+    except zmq.ZMQError:  # the endpoint is invalid; it may come from another node
+        return False
+    return True
+
+
+def _disconnect(socket: zmq.Socket[bytes], endpoint: str) -> None:
+    try:
+        socket.disconnect(endpoint)
+    except zmq.ZMQError:  # the socket was never connected to this endpoint
+        return
