@@ -95,11 +95,11 @@ class _Context(Context):
     def send(self, to: Address, message: Message, after: Generation | None = None) -> None:
         node = self._node
         peer, _, actor = to.rpartition("/")
-        envelope = Envelope(VERSION, self.me, node.incarnation, actor, node._lives.get(peer, _UNKNOWN), message)
+        envelope = Envelope(VERSION, self.me, node.incarnation, actor, node._incarnations.get(peer, _UNKNOWN), message)
         if after is None or after <= node.disk.synced:
             node._hand_out(peer, envelope)
         else:
-            node._held.append((after, (peer, envelope)))
+            node._awaiting_flush.append((after, (peer, envelope)))
 
     def publish(self, topic: str, message: Message) -> None:
         envelope = Envelope(VERSION, self.me, self.incarnation, "", _UNKNOWN, message)
@@ -158,11 +158,11 @@ class Node:
             for name, actor in actors.items()
             if type(actor).on_turn_end is not Actor.on_turn_end
         ]
-        self._lives: dict[str, Incarnation] = {}  # by endpoint and by route: the incarnation in the last message
+        self._incarnations: dict[str, Incarnation] = {}  # by endpoint and by route: the incarnation in the last message
         self._heap: list[_TimerEntry] = []
         self._sequence = 0
-        self._held: deque[tuple[Generation, Outgoing]] = deque()
-        self._local: deque[tuple[str, Address, Message]] = deque()
+        self._awaiting_flush: deque[tuple[Generation, Outgoing]] = deque()
+        self._local_messages: deque[tuple[str, Address, Message]] = deque()
         self._jobs: dict[JobId, tuple[str, Job]] = {}
         self._effects = Effects([], [], [], [], None)
         self.has_effects = False  # whether `flush` has anything new
@@ -180,7 +180,7 @@ class Node:
     def deliver(self, envelope: Envelope, origin: str, now: Millis, wall: Millis) -> None:
         """Deliver a message from `origin`: a route (`@...`) for requests, an endpoint for answers and broadcasts."""
         self.now, self.wall = now, wall
-        self._lives[origin] = envelope.incarnation
+        self._incarnations[origin] = envelope.incarnation
         body = envelope.body
         if envelope.to_incarnation not in (0, self.incarnation):
             self.dropped += 1
@@ -195,7 +195,7 @@ class Node:
         sender: Address = f"{origin}/{envelope.sender.rpartition('/')[2]}"  # type: ignore[assignment]  # saves a call
         self.ran.add(envelope.to)
         actor.on_message(sender, body, self._contexts[envelope.to])
-        if self._local:
+        if self._local_messages:
             self._drain()
 
     def tell(self, actor: str, message: Message, now: Millis, wall: Millis) -> None:
@@ -210,7 +210,7 @@ class Node:
         from there.
         """
         self.now, self.wall = now, wall
-        known = self._lives.pop(node, Incarnation(0))
+        known = self._incarnations.pop(node, Incarnation(0))
         gone = PeerGone(node, incarnation or known, disconnected_at=now)
         self.ran.update(self.actors)
         for name, actor in self.actors.items():
@@ -228,7 +228,7 @@ class Node:
     def route_gone(self, route: str, now: Millis, wall: Millis) -> None:
         """Tell all actors that the connection of a route has closed, so that answers to it are lost."""
         self.now, self.wall = now, wall
-        self._lives.pop(route, None)
+        self._incarnations.pop(route, None)
         gone = RouteGone(route)
         self.ran.update(self.actors)
         for name, actor in self.actors.items():
@@ -255,12 +255,12 @@ class Node:
         """
         self.now, self.wall = now, wall
         keep: deque[tuple[Generation, Outgoing]] = deque()
-        for after, outgoing in self._held:
+        for after, outgoing in self._awaiting_flush:
             if after <= generation:
                 self._hand_out(*outgoing)
             else:
                 keep.append((after, outgoing))
-        self._held = keep
+        self._awaiting_flush = keep
         self.ran.update(self.actors)
         for name, actor in self.actors.items():
             actor.on_synced(generation, self._contexts[name])
@@ -278,7 +278,7 @@ class Node:
         """Tell the actors that no more inputs follow at this moment."""
         for actor, context in self._turn_enders:
             actor.on_turn_end(context)
-        if self._local:
+        if self._local_messages:
             self._drain()
             self.end_turn()
 
@@ -306,7 +306,7 @@ class Node:
 
     def _hand_out(self, to: str, envelope: Envelope) -> None:
         if to == self.endpoint:
-            self._local.append((envelope.to, Address(envelope.sender), envelope.body))
+            self._local_messages.append((envelope.to, Address(envelope.sender), envelope.body))
         else:
             self.has_effects = True
             self._effects.outgoing.append((to, envelope))
@@ -320,8 +320,8 @@ class Node:
 
     def _drain(self) -> None:
         """Deliver the messages between the node's own actors."""
-        while self._local:
-            name, sender, message = self._local.popleft()
+        while self._local_messages:
+            name, sender, message = self._local_messages.popleft()
             actor = self.actors.get(name)
             if actor is None:
                 self.dropped += 1

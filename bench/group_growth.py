@@ -119,11 +119,11 @@ class _MemberContext:
         return getattr(self.node, name)
 
     def set_timer(self, timer: Timer, delay_ms: int) -> None:
-        assert self.node is not None, "a handler runs"
+        assert self.node is not None, "the node is set while a handler runs"
         self.node.set_timer(_MemberTimer(self._number, timer), delay_ms)
 
     def cancel_timer(self, timer: Timer) -> None:
-        assert self.node is not None, "a handler runs"
+        assert self.node is not None, "the node is set while a handler runs"
         self.node.cancel_timer(_MemberTimer(self._number, timer))
 
 

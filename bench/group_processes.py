@@ -43,7 +43,7 @@ class MemberProcess:
             stdout=subprocess.PIPE,
             text=True,
         )
-        assert self._process.stdout is not None, "it has a pipe"
+        assert self._process.stdout is not None, "the process was started with a pipe"
         if self._process.stdout.readline().strip() != "ready":
             raise BarnabasError("a member did not start")
         self._reader = threading.Thread(target=self._read, daemon=True)
@@ -51,7 +51,7 @@ class MemberProcess:
 
     def join(self) -> float:
         """Let the member join the group. Returns the time."""
-        assert self._process.stdin is not None, "it has a pipe"
+        assert self._process.stdin is not None, "the process was started with a pipe"
         self._process.stdin.write("go\n")
         self._process.stdin.flush()
         return time.monotonic()
@@ -100,7 +100,7 @@ class MemberProcess:
         return found
 
     def _read(self) -> None:
-        assert self._process.stdout is not None, "it has a pipe"
+        assert self._process.stdout is not None, "the process was started with a pipe"
         for line in self._process.stdout:
             if not line.endswith("\n"):
                 return  # the process was killed in the middle of a line

@@ -108,7 +108,7 @@ def _idle(cluster: Cluster, seconds: float) -> tuple[float, list[float]]:
 def _death(cluster: Cluster, admin: Admin, partitions: int, controller: bool) -> Death:
     active = cluster.controller()
     victim = active if controller else next(node for node in cluster.nodes if node != active)
-    led = sum(part.leader == victim for part in _picture(admin))
+    led = sum(part.leader == victim for part in _description(admin))
     began = time.monotonic()
     cluster.kill(victim)
     _until(admin, partitions, lambda part: part.leader not in (victim, -1))
@@ -120,7 +120,7 @@ def _death(cluster: Cluster, admin: Admin, partitions: int, controller: bool) ->
     return Death(victim, controller, led, moved, serves, _since(began))
 
 
-def _picture(admin: Admin) -> list[PartitionDescription]:
+def _description(admin: Admin) -> list[PartitionDescription]:
     return [part for topic in admin.describe_cluster(timeout=PATIENCE).topics for part in topic.partitions]
 
 
@@ -135,7 +135,7 @@ def _whole(part: PartitionDescription) -> bool:
 def _until(admin: Admin, partitions: int, good: Callable[[PartitionDescription], bool]) -> None:
     deadline = time.monotonic() + PATIENCE
     while True:
-        found = _picture(admin)
+        found = _description(admin)
         bad = len(found) - sum(map(good, found)) if len(found) >= partitions else partitions - len(found)
         if not bad:
             return

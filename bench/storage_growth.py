@@ -81,7 +81,7 @@ def _compact(log: Log, disk: RealDisk) -> None:
             else:
                 _flush(log, disk)
                 cleaning.synced()
-        assert cleaning.stage is CompactionStage.DONE, cleaning.why
+        assert cleaning.stage is CompactionStage.DONE, cleaning.failure
         log.cleaned = cleaning.cleaned_to
 
 

@@ -124,19 +124,19 @@ def run_list(arguments: argparse.Namespace) -> int:
     from .common.output import as_json, table
 
     with admin_of(arguments) as admin:
-        picture = admin.describe_cluster(timeout=arguments.timeout)
-    parts = [part for topic in picture.topics for part in topic.partitions]
+        description = admin.describe_cluster(timeout=arguments.timeout)
+    parts = [part for topic in description.topics for part in topic.partitions]
     rows = [
         {
             "broker": broker.broker,
             "address": broker.endpoint.removeprefix("tcp://"),
-            "state": _state(broker, picture),
+            "state": _state(broker, description),
             "rack": broker.rack or None,
             "replicas": sum(broker.broker in part.replicas for part in parts),
             "in_sync": sum(broker.broker in part.isr for part in parts),
             "leads": sum(broker.broker == part.leader for part in parts),
         }
-        for broker in picture.brokers
+        for broker in description.brokers
     ]
     if arguments.json:
         as_json(rows)
@@ -148,17 +148,17 @@ def run_list(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _state(broker: "BrokerDescription", picture: "Described") -> str:
+def _state(broker: "BrokerDescription", description: "Described") -> str:
     state = "fenced" if broker.fenced else "stopping" if broker.stopping else "serving"
     if not broker.draining:
         return state
-    return f"{state}, {'draining' if _kept(picture, broker.broker) else 'drained'}"
+    return f"{state}, {'draining' if _kept(description, broker.broker) else 'drained'}"
 
 
-def _kept(picture: "Described", broker: int) -> list[tuple[str, int]]:
+def _kept(description: "Described", broker: int) -> list[tuple[str, int]]:
     """Return the partitions of which a broker has a replica."""
     return [
-        (topic.name, part.index) for topic in picture.topics for part in topic.partitions if broker in part.replicas
+        (topic.name, part.index) for topic in description.topics for part in topic.partitions if broker in part.replicas
     ]
 
 
@@ -201,7 +201,7 @@ def run_decommission(arguments: argparse.Namespace) -> int:
         if arguments.no_wait:
             print(f"broker {broker} is being decommissioned: `barnabas broker list` shows the progress")
             return 0
-        await_moves(admin, lambda picture: _kept(picture, broker), arguments.timeout)
+        await_moves(admin, lambda description: _kept(description, broker), arguments.timeout)
     print(f"broker {broker} has no replicas any more: remove it with `barnabas broker remove {broker}`")
     return 0
 
@@ -211,13 +211,13 @@ def run_remove(arguments: argparse.Namespace) -> int:
 
     broker: int = arguments.broker
     with admin_of(arguments) as admin:
-        picture = admin.describe_cluster(timeout=arguments.timeout)
-        kept = _kept(picture, broker)
+        description = admin.describe_cluster(timeout=arguments.timeout)
+        kept = _kept(description, broker)
         # otherwise the cluster refuses the removal and says why
-        if not kept and stopped(data_of(arguments), broker, picture.cluster_id):
+        if not kept and stopped(data_of(arguments), broker, description.cluster_id):
             _await(admin, broker, fenced=True)
         admin.remove_broker(broker, timeout=arguments.timeout)
-    removed(data_of(arguments), broker, picture.cluster_id)
+    removed(data_of(arguments), broker, description.cluster_id)
     print(f"removed broker {broker} from the cluster")
     return 0
 

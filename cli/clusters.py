@@ -342,17 +342,17 @@ def run_describe(arguments: argparse.Namespace) -> int:
     from .common.output import as_json, table
 
     with admin_of(arguments) as admin:
-        picture = admin.describe_cluster(timeout=10.0)
-        full = _full(admin, [broker.broker for broker in picture.brokers if not broker.fenced])
+        description = admin.describe_cluster(timeout=10.0)
+        full = _full(admin, [broker.broker for broker in description.brokers if not broker.fenced])
     name = None if elsewhere(arguments) else running(arguments).config.cluster.name  # brokers do not tell it
     if arguments.json:
         as_json(
             {
-                "cluster_id": picture.cluster_id,
+                "cluster_id": description.cluster_id,
                 "name": name,
-                "controller": picture.controller,
-                "controller_epoch": picture.controller_epoch,
-                "metadata_offset": picture.offset,
+                "controller": description.controller,
+                "controller_epoch": description.controller_epoch,
+                "metadata_offset": description.offset,
                 "brokers": [
                     {
                         "broker": broker.broker,
@@ -364,18 +364,18 @@ def run_describe(arguments: argparse.Namespace) -> int:
                         "stopping": broker.stopping,
                         "disk_full": broker.broker in full,
                     }
-                    for broker in picture.brokers
+                    for broker in description.brokers
                 ],
-                "topics": sorted(topic.name for topic in picture.topics),
+                "topics": sorted(topic.name for topic in description.topics),
             }
         )
         return 0
-    leads = [partition.leader for topic in picture.topics for partition in topic.partitions]
-    topics = len(picture.topics)
+    leads = [partition.leader for topic in description.topics for partition in topic.partitions]
+    topics = len(description.topics)
     print(
-        f"cluster {picture.cluster_id}{f' ({name})' if name else ''}: "
-        f"controller {picture.controller} in epoch {picture.controller_epoch}, "
-        f"{topics} {'topic' if topics == 1 else 'topics'}, metadata offset {picture.offset}"
+        f"cluster {description.cluster_id}{f' ({name})' if name else ''}: "
+        f"controller {description.controller} in epoch {description.controller_epoch}, "
+        f"{topics} {'topic' if topics == 1 else 'topics'}, metadata offset {description.offset}"
     )
     table(
         ("BROKER", "ADDRESS", "KAFKA", "STATE", "LEADS", "RACK"),
@@ -388,7 +388,7 @@ def run_describe(arguments: argparse.Namespace) -> int:
                 leads.count(broker.broker),
                 broker.rack or "-",
             )
-            for broker in picture.brokers
+            for broker in description.brokers
         ],
     )
     return 0

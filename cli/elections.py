@@ -59,9 +59,9 @@ def run_elect(arguments: argparse.Namespace) -> int:
     return _told(outcomes, "now led by the preferred leader", unchanged)
 
 
-def _not_preferred(picture: "Described") -> int:
+def _not_preferred(description: "Described") -> int:
     """Return the number of partitions that their preferred leader does not lead."""
-    return sum(part.leader != part.replicas[0] for topic in picture.topics for part in topic.partitions)
+    return sum(part.leader != part.replicas[0] for topic in description.topics for part in topic.partitions)
 
 
 def _told(outcomes: "list[PartitionOutcome]", what: str, unchanged: str) -> int:
@@ -83,11 +83,11 @@ def _unclean(admin: "Admin", chosen: list[Place], arguments: argparse.Namespace)
     """Print what each unclean election would lose. With --yes also elect."""
     from ..client.errors import Refused
 
-    picture = admin.describe_cluster(timeout=arguments.timeout)
+    description = admin.describe_cluster(timeout=arguments.timeout)
     leaders: dict[Place, int] = {}
     for of in chosen:
-        topic_id, part = _found(picture, of)
-        logs = _logs(admin, picture, topic_id, part, arguments.timeout)
+        topic_id, part = _found(description, of)
+        logs = _logs(admin, description, topic_id, part, arguments.timeout)
         if part.leader >= 0:
             raise Refused(f"{name(of)} needs no unclean election: broker {part.leader} leads it")
         if not logs:
@@ -104,22 +104,22 @@ def _unclean(admin: "Admin", chosen: list[Place], arguments: argparse.Namespace)
     )
 
 
-def _found(picture: "Described", of: Place) -> "tuple[TopicId, PartitionDescription]":
+def _found(description: "Described", of: Place) -> "tuple[TopicId, PartitionDescription]":
     from ..client.errors import UnknownTopic
 
-    for topic in picture.topics:
+    for topic in description.topics:
         if topic.name == of[0] and of[1] < len(topic.partitions):
             return topic.id, topic.partitions[of[1]]
     raise UnknownTopic(f"there is no partition {name(of)}: check its name with `barnabas topic describe`")
 
 
 def _logs(
-    admin: "Admin", picture: "Described", topic_id: "TopicId", part: "PartitionDescription", timeout: float
+    admin: "Admin", description: "Described", topic_id: "TopicId", part: "PartitionDescription", timeout: float
 ) -> "dict[int, LogDescription]":
     """Return the state of the partition's log on each replica that is up."""
     from ..actors.messages import Partition
 
-    up = {broker.broker for broker in picture.brokers if not broker.fenced}
+    up = {broker.broker for broker in description.brokers if not broker.fenced}
     found = {}
     for broker in part.replicas:
         if broker in up:

@@ -123,12 +123,12 @@ def run_describe(arguments: argparse.Namespace) -> int:
             for name in names
         ]
     if arguments.json:
-        as_json([_plain(picture, rows) for picture, rows in found])
+        as_json([_plain(description, rows) for description, rows in found])
     elif not found:
         print("there are no groups")
     else:
-        for picture, rows in found:
-            _show(picture, rows)
+        for description, rows in found:
+            _show(description, rows)
     return 0
 
 
@@ -197,19 +197,19 @@ def _places(admin: "Admin", topics: Sequence[str], timeout: float) -> list[tuple
 # --- How it looks ---
 
 
-def _show(picture: "GroupDescription", rows: "Sequence[GroupLag]") -> None:
+def _show(description: "GroupDescription", rows: "Sequence[GroupLag]") -> None:
     from .common.output import table
 
-    members = len(picture.members)
+    members = len(description.members)
     many = "no members" if members == 0 else "one member" if members == 1 else f"{members} members"
-    classic = sum(member.classic for member in picture.members)
-    if classic and picture.kind != "classic":
+    classic = sum(member.classic for member in description.members)
+    if classic and description.kind != "classic":
         many += f" ({classic} classic)"
-    labels = _labels(picture.members)
-    protocol = f", assignor {picture.protocol}" if picture.protocol else ""
-    about = f"{picture.state}, {picture.kind}{protocol}, epoch {picture.epoch}"
-    print(f"group {picture.group}: {about}, {many}, {_behind(rows)}")
-    if picture.members:
+    labels = _labels(description.members)
+    protocol = f", assignor {description.protocol}" if description.protocol else ""
+    about = f"{description.state}, {description.kind}{protocol}, epoch {description.epoch}"
+    print(f"group {description.group}: {about}, {many}, {_behind(rows)}")
+    if description.members:
         table(
             ("MEMBER", "CLIENT", "HOST", "EPOCH", "STATE", "PARTITIONS"),
             [
@@ -219,9 +219,9 @@ def _show(picture: "GroupDescription", rows: "Sequence[GroupLag]") -> None:
                     member.host or "-",
                     member.epoch,
                     member.state or "-",
-                    _partitions(picture, member),
+                    _partitions(description, member),
                 )
-                for member in picture.members
+                for member in description.members
             ],
         )
     if rows:
@@ -258,9 +258,9 @@ def _behind(rows: "Sequence[GroupLag]") -> str:
     )
 
 
-def _partitions(picture: "GroupDescription", member: "MemberDescription") -> object:
+def _partitions(description: "GroupDescription", member: "MemberDescription") -> object:
     """Return how many partitions a member has, or a dash if only the members know."""
-    told = picture.kind != "classic" or (picture.protocol_type == "consumer" and member.assignment)
+    told = description.kind != "classic" or (description.protocol_type == "consumer" and member.assignment)
     return sum(len(of.partitions) for of in member.assigned) if told else "-"
 
 
@@ -278,16 +278,16 @@ def _labels(members: "Sequence[MemberDescription]") -> dict[str, str]:
     return labels
 
 
-def _plain(picture: "GroupDescription", rows: "Sequence[GroupLag]") -> dict[str, object]:
+def _plain(description: "GroupDescription", rows: "Sequence[GroupLag]") -> dict[str, object]:
     from ..client.group_admin import total_lag
 
     return {
-        "group": picture.group,
-        "kind": picture.kind,
-        "state": picture.state,
-        "protocol": picture.protocol,
-        "epoch": picture.epoch,
-        "leader": picture.leader,
+        "group": description.group,
+        "kind": description.kind,
+        "state": description.state,
+        "protocol": description.protocol,
+        "epoch": description.epoch,
+        "leader": description.leader,
         "lag": total_lag(rows),
         "members": [
             {
@@ -300,7 +300,7 @@ def _plain(picture: "GroupDescription", rows: "Sequence[GroupLag]") -> dict[str,
                 "topics": member.topics,
                 "pattern": member.pattern,
             }
-            for member in picture.members
+            for member in description.members
         ],
         "partitions": [row._asdict() for row in rows],
     }

@@ -92,7 +92,7 @@ def parser(command: str = "") -> "Parser":
     top = Parser(prog="barnabas", description=DESCRIPTION, notes=NOTES)
     top.add_argument("--version", action="version", version=f"barnabas {__version__}")
     commands = top.add_subparsers(metavar="COMMAND", required=True, title="commands")
-    assert isinstance(commands, Commands), "parsers make their own kind"
+    assert isinstance(commands, Commands), "argparse returns our subclass"
     for family in [_OF_SCRIPTS[command]] if command in _OF_SCRIPTS else _FAMILIES:
         import_module(f".{family}", __package__).register(commands)
     return top

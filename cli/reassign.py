@@ -125,15 +125,15 @@ def run_plan(arguments: argparse.Namespace) -> int:
     from .common.output import as_json, numbers, table
 
     with admin_of(arguments) as admin:
-        picture = admin.describe_cluster(timeout=arguments.timeout)
-    plan = _planned(picture, arguments)
+        description = admin.describe_cluster(timeout=arguments.timeout)
+    plan = _planned(description, arguments)
     if arguments.json:
         as_json(as_file(plan))
         return 0
     if not plan:
         print("nothing would move: the replicas are spread evenly")
         return 0
-    now = {(topic.name, part.index): part for topic in picture.topics for part in topic.partitions}
+    now = {(topic.name, part.index): part for topic in description.topics for part in topic.partitions}
     table(
         ("PARTITION", "FROM", "TO", "COPIED TO"),
         [
@@ -141,7 +141,7 @@ def run_plan(arguments: argparse.Namespace) -> int:
             for of, replicas in plan.items()
         ],
     )
-    effect = effect_of(picture, plan)
+    effect = effect_of(description, plan)
     print(
         f"{effect.moved} of {effect.replicas} replicas would be copied to another broker ({100 * effect.share:.1f} %)"
     )
@@ -152,15 +152,15 @@ def run_plan(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _planned(picture: "Described", arguments: argparse.Namespace) -> "Plan":
+def _planned(description: "Described", arguments: argparse.Namespace) -> "Plan":
     from ..client.errors import UnknownTopic
     from ..client.reassignment_plans import plan_of
 
-    known = {topic.name for topic in picture.topics}
+    known = {topic.name for topic in description.topics}
     for topic in arguments.topic or ():
         if topic not in known:
             raise UnknownTopic(f"there is no topic {topic}: check its name with `barnabas topic list`")
-    return plan_of(picture, arguments.brokers, arguments.topic)
+    return plan_of(description, arguments.brokers, arguments.topic)
 
 
 def run_execute(arguments: argparse.Namespace) -> int:
@@ -168,14 +168,14 @@ def run_execute(arguments: argparse.Namespace) -> int:
     if sum(given) > 1:
         raise WrongUsage("give only one of: a file, --partition, or --brokers and --topic")
     with admin_of(arguments) as admin:
-        picture = admin.describe_cluster(timeout=arguments.timeout)
+        description = admin.describe_cluster(timeout=arguments.timeout)
         plan: Plan
         if arguments.partition:
             plan = dict(target(text) for text in arguments.partition)
         elif arguments.file is not None:
             plan = targets_in(arguments.file)
         else:
-            plan = _planned(picture, arguments)
+            plan = _planned(description, arguments)
         if not plan:
             print("nothing moves: the replicas are spread evenly")
             return 0
@@ -194,7 +194,7 @@ def _carried_out(admin: "Admin", plan: "Plan", arguments: argparse.Namespace) ->
     if len(refused) > 5:
         say(f"{len(refused) - 5} more were refused")
     if not arguments.no_wait:
-        await_moves(admin, lambda picture: _left(picture, begun), arguments.timeout)
+        await_moves(admin, lambda description: _left(description, begun), arguments.timeout)
         if arguments.throttle is not None:
             _throttle(admin, None, arguments.timeout)
     verb = "moves" if len(begun) == 1 else "move"
@@ -205,10 +205,10 @@ def _carried_out(admin: "Admin", plan: "Plan", arguments: argparse.Namespace) ->
     return 1 if refused else 0
 
 
-def _left(picture: "Described", of: set[Place]) -> list[Place]:
+def _left(description: "Described", of: set[Place]) -> list[Place]:
     return [
         (topic.name, part.index)
-        for topic in picture.topics
+        for topic in description.topics
         for part in topic.partitions
         if part.target and (topic.name, part.index) in of
     ]
@@ -218,8 +218,8 @@ def run_show(arguments: argparse.Namespace) -> int:
     from .common.output import as_json, numbers, table
 
     with admin_of(arguments) as admin:
-        picture = admin.describe_cluster(timeout=arguments.timeout)
-        found = moves(admin, picture, arguments.timeout)
+        description = admin.describe_cluster(timeout=arguments.timeout)
+        found = moves(admin, description, arguments.timeout)
     if arguments.json:
         as_json(
             [

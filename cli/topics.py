@@ -97,12 +97,12 @@ def run_describe(arguments: argparse.Namespace) -> int:
     from .common.output import as_json
 
     with admin_of(arguments) as admin:
-        pictures = admin.describe_topics(arguments.topics or None, timeout=arguments.timeout)
+        descriptions = admin.describe_topics(arguments.topics or None, timeout=arguments.timeout)
     if arguments.json:
-        as_json([_plain(picture) for picture in pictures])
+        as_json([_plain(description) for description in descriptions])
         return 0
-    for picture in pictures:
-        _show(picture)
+    for description in descriptions:
+        _show(description)
     return 0
 
 
@@ -113,11 +113,11 @@ def run_delete(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _plain(picture: "TopicDescription") -> dict[str, object]:
+def _plain(description: "TopicDescription") -> dict[str, object]:
     return {
-        "name": picture.name,
-        "id": picture.id,
-        "configs": dict(sorted(picture.configs.items())),
+        "name": description.name,
+        "id": description.id,
+        "configs": dict(sorted(description.configs.items())),
         "partitions": [
             {
                 "partition": partition.index,
@@ -129,22 +129,22 @@ def _plain(picture: "TopicDescription") -> dict[str, object]:
                 "elr": partition.elr,
                 "offline": partition.offline,
             }
-            for partition in picture.partitions
+            for partition in description.partitions
         ],
     }
 
 
-def _show(picture: "TopicDescription") -> None:
+def _show(description: "TopicDescription") -> None:
     from .common.output import numbers, table, wrapped
 
-    durability = picture.configs.get("durability", "?")
+    durability = description.configs.get("durability", "?")
     meaning = {"fsync": "acknowledged records are on disk", "os": "acknowledged records are in the page cache"}.get(
         durability, ""
     )
-    print(f"topic {picture.name}, id {picture.id}, durability {durability} ({meaning})")
-    configs = ", ".join(f"{name}={value}" for name, value in sorted(picture.configs.items()))
+    print(f"topic {description.name}, id {description.id}, durability {durability} ({meaning})")
+    configs = ", ".join(f"{name}={value}" for name, value in sorted(description.configs.items()))
     print(wrapped(configs, indent=2))
-    for partition in picture.partitions:
+    for partition in description.partitions:
         for broker in partition.offline:
             where = f"b{broker} cannot use its files of partition {partition.index}"
             print(f"  {where}: its event ReplicaOffline says why; restart node {broker} to try again")
@@ -159,6 +159,6 @@ def _show(picture: "TopicDescription") -> None:
                 numbers(partition.isr),
                 numbers(partition.elr),
             )
-            for partition in picture.partitions
+            for partition in description.partitions
         ],
     )

@@ -45,12 +45,12 @@ class AdminGroups(GroupAdmin):
         """Return the lag of a group in each partition that it reads or has committed an offset for. Raises
         UnknownGroup.
         """
-        picture = self._group(group, timeout).wait()
+        description = self._group(group, timeout).wait()
         committed = self._committed_offsets(group, timeout).wait()
         cluster = self._look(timeout).wait()
-        places = of_interest(picture, committed, cluster)
+        places = of_interest(description, committed, cluster)
         ends = self._log_offsets(queries_at(with_leader(places, cluster), "latest"), timeout).wait()
-        return lags(picture, places, committed, ends)
+        return lags(description, places, committed, ends)
 
     def group_offsets(self, group: str, timeout: float = 30.0) -> dict[TopicPartition, int]:
         """Return the committed offsets of a group: for each partition, the offset of the next record to read."""
@@ -69,10 +69,10 @@ class AdminGroups(GroupAdmin):
         Raises GroupNotEmpty or NotAMember while the group has members, UnknownTopic, and ValueError for a negative
         offset.
         """
-        picture = self._look(timeout).wait()
-        ids = ids_of(picture, list(offsets))
+        description = self._look(timeout).wait()
+        ids = ids_of(description, list(offsets))
         wanted = {ids[at]: offset for at, offset in offsets.items()}
-        self._set_offsets(group, wanted, names_of(picture), timeout).wait()
+        self._set_offsets(group, wanted, names_of(description), timeout).wait()
 
     def plan_reset(
         self,
@@ -118,9 +118,9 @@ class AdminGroups(GroupAdmin):
         """Delete the committed offsets of a group for these partitions. Raises UnknownGroup, and GroupNotEmpty while a
         member is subscribed to their topic.
         """
-        picture = self._look(timeout).wait()
-        ids = ids_of(picture, partitions)
-        self._drop_offsets(group, list(ids.values()), names_of(picture), timeout).wait()
+        description = self._look(timeout).wait()
+        ids = ids_of(description, partitions)
+        self._drop_offsets(group, list(ids.values()), names_of(description), timeout).wait()
 
     def delete_group(self, group: str, timeout: float = 30.0) -> None:
         """Delete a group without members, and its offsets. Raises GroupNotEmpty or UnknownGroup."""

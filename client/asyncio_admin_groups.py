@@ -50,12 +50,12 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         """Return the lag of a group in each partition that it reads or has committed an offset for. Raises
         UnknownGroup.
         """
-        picture = await self._bridge.answer(self._group(group, timeout))
+        description = await self._bridge.answer(self._group(group, timeout))
         committed = await self._bridge.answer(self._committed_offsets(group, timeout))
         cluster = await self._bridge.answer(self._look(timeout))
-        places = of_interest(picture, committed, cluster)
+        places = of_interest(description, committed, cluster)
         ends = await self._bridge.answer(self._log_offsets(queries_at(with_leader(places, cluster), "latest"), timeout))
-        return lags(picture, places, committed, ends)
+        return lags(description, places, committed, ends)
 
     async def group_offsets(self, group: str, timeout: float = 30.0) -> dict[TopicPartition, int]:
         """Return the committed offsets of a group: for each partition, the offset of the next record to read."""
@@ -71,10 +71,10 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         Raises GroupNotEmpty or NotAMember while the group has members, UnknownTopic, and ValueError for a negative
         offset.
         """
-        picture = await self._bridge.answer(self._look(timeout))
-        ids = ids_of(picture, list(offsets))
+        description = await self._bridge.answer(self._look(timeout))
+        ids = ids_of(description, list(offsets))
         wanted = {ids[at]: offset for at, offset in offsets.items()}
-        await self._bridge.answer(self._set_offsets(group, wanted, names_of(picture), timeout))
+        await self._bridge.answer(self._set_offsets(group, wanted, names_of(description), timeout))
 
     async def plan_reset(
         self,
@@ -122,9 +122,9 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         """Delete the committed offsets of a group for these partitions. Raises UnknownGroup, and GroupNotEmpty while a
         member is subscribed to their topic.
         """
-        picture = await self._bridge.answer(self._look(timeout))
-        ids = ids_of(picture, partitions)
-        await self._bridge.answer(self._drop_offsets(group, list(ids.values()), names_of(picture), timeout))
+        description = await self._bridge.answer(self._look(timeout))
+        ids = ids_of(description, partitions)
+        await self._bridge.answer(self._drop_offsets(group, list(ids.values()), names_of(description), timeout))
 
     async def delete_group(self, group: str, timeout: float = 30.0) -> None:
         """Delete a group without members, and its offsets. Raises GroupNotEmpty or UnknownGroup."""

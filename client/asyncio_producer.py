@@ -178,7 +178,7 @@ class AsyncProducer(ProducerCore, OnLoop):
     def _intercepted_by(self, on_error: OnError) -> OnError:
         def intercepted(failed: FailedRecord) -> None:
             bridge = self._bridge_made
-            assert bridge is not None, "what fails was sent over it"
+            assert bridge is not None, "the bridge exists once a record was sent"
             bridge.post(partial(bridge.loop.call_soon, on_error, failed))
 
         return intercepted

@@ -68,7 +68,7 @@ class SendFuture(msgspec.Struct, gc=False, eq=False):
     _place: tuple[str, int, int] | None = None  # topic, partition, and the timestamp of the batch
     _base: int = -1
     _error: BarnabasError | None = None
-    _then: list[Callable[[SendFuture], object]] | None = None
+    _callbacks: list[Callable[[SendFuture], object]] | None = None
     # the fields of the record, kept for `on_error`
     kept: tuple[str, int, bytes | None, bytes | None, Odd | None] | None = None
 
@@ -87,7 +87,7 @@ class SendFuture(msgspec.Struct, gc=False, eq=False):
             # Raise a copy: the traceback of a raised error refers to this future, and the future refers to its error.
             # The garbage collector would never free this cycle.
             raise copy(error)
-        assert self._place is not None, "an outcome without error has a place"
+        assert self._place is not None, "an outcome without an error has a partition and an offset"
         topic, partition, timestamp = self._place
         return RecordMetadata(topic, partition, self._base, self._timestamp if self._timestamp >= 0 else timestamp)
 
@@ -111,7 +111,7 @@ class SendFuture(msgspec.Struct, gc=False, eq=False):
         require_function("a callback", call)
         with self._outcomes.changed:
             if not self.done():
-                self._then = [*(self._then or ()), call]
+                self._callbacks = [*(self._callbacks or ()), call]
                 return
         call_back([partial(call, self)])
 
@@ -178,9 +178,9 @@ class DeliveryCallbacks:
                 offset += step
                 token._place = place
                 freed += token.size
-                if token._then is not None:
-                    calls += map(partial, token._then, repeat(token))
-                    token._then = None
+                if token._callbacks is not None:
+                    calls += map(partial, token._callbacks, repeat(token))
+                    token._callbacks = None
             if self._on_error is not None:
                 for token in cast(Sequence[SendFuture], tokens):
                     token.kept = None
@@ -197,9 +197,9 @@ class DeliveryCallbacks:
                     what = FailedRecord(topic, partition, key, value, *(odd or ((), -1)), error)
                     calls.append(partial(self._on_error, what))
                 token.kept = None
-                if token._then is not None:
-                    calls += map(partial, token._then, repeat(token))
-                    token._then = None
+                if token._callbacks is not None:
+                    calls += map(partial, token._callbacks, repeat(token))
+                    token._callbacks = None
             self._free(sum(token.size for token in cast(Sequence[SendFuture], tokens)))
         self._tell(tokens, calls)
 

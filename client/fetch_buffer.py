@@ -51,16 +51,16 @@ class FetchBuffer:
 
     def __init__(self) -> None:
         self.changed = threading.Condition()
-        self.places: dict[TopicPartition, PartitionBuffer] = {}
+        self.partitions: dict[TopicPartition, PartitionBuffer] = {}
         self.chunks: deque[Chunk] = deque()
-        self.at_hand: TopicPartition | None = None  # the partition of the current chunk
+        self.current: TopicPartition | None = None  # the partition of the current chunk
         self.errors: deque[BarnabasError] = deque()
         # called after each notification of `changed`, because asyncio tasks cannot wait for a condition
         self.listener: Callable[[], None] | None = None
         self.end = Reply()
 
     def buffer_of(self, topic: str, partition: int) -> PartitionBuffer:
-        return self.places.setdefault(TopicPartition(topic, partition), PartitionBuffer())
+        return self.partitions.setdefault(TopicPartition(topic, partition), PartitionBuffer())
 
     def find(self, topic: str, partition: int, generation: int) -> PartitionBuffer:
         """Return the state of the partition that this generation belongs to. The caller holds the lock."""
@@ -88,7 +88,7 @@ class FetchBuffer:
 
     def waits(self, place: TopicPartition) -> bool:
         """Return whether the application still has to take records of this partition."""
-        return place == self.at_hand or any((chunk.topic, chunk.partition) == place for chunk in self.chunks)
+        return place == self.current or any((chunk.topic, chunk.partition) == place for chunk in self.chunks)
 
     def failed(self, topic: str, partition: int, generation: int, failure: Failure) -> None:
         with self.changed:

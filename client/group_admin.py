@@ -62,7 +62,7 @@ class GroupAdmin(ClientCore):
         self, states: Sequence[str], kinds: Sequence[str], timeout: float
     ) -> PendingRequest[list[GroupListing]]:
         def read(answer: object) -> list[GroupListing]:
-            assert isinstance(answer, GroupsListed), "who lists gets a list"
+            assert isinstance(answer, GroupsListed), "ListGroups is answered with GroupsListed"
             return answer.groups
 
         return self._ask(
@@ -71,16 +71,16 @@ class GroupAdmin(ClientCore):
 
     def _group(self, group: str, timeout: float) -> PendingRequest[GroupDescription]:
         def read(answer: object) -> GroupDescription:
-            assert isinstance(answer, GroupDescribed), "who describes gets a picture"
-            assert answer.picture is not None, "without an error there is one"
-            return answer.picture
+            assert isinstance(answer, GroupDescribed), "DescribeGroup is answered with GroupDescribed"
+            assert answer.description is not None, "an answer without an error has a description"
+            return answer.description
 
         request = DescribeGroup(0, group, ANY_TERM)
         return self._ask(lambda reply: AskCoordinator(reply, request, int(timeout * 1000)), timeout, read)
 
     def _committed_offsets(self, group: str, timeout: float) -> PendingRequest[dict[Partition, tuple[int, str]]]:
         def read(answer: object) -> dict[Partition, tuple[int, str]]:
-            assert isinstance(answer, OffsetsFetched), "who fetches offsets gets them"
+            assert isinstance(answer, OffsetsFetched), "FetchOffsets is answered with OffsetsFetched"
             real = [kept for kept in answer.offsets if kept.offset >= 0]  # Kafka clients may commit negative numbers
             return {Partition(*kept.partition): (kept.offset, kept.metadata) for kept in real}
 
@@ -91,7 +91,7 @@ class GroupAdmin(ClientCore):
         self, group: str, offsets: Mapping[Partition, int], names: Mapping[TopicId, str], timeout: float
     ) -> PendingRequest[None]:
         def read(answer: object) -> None:
-            assert isinstance(answer, OffsetsCommitted), "who commits gets a verdict"
+            assert isinstance(answer, OffsetsCommitted), "CommitOffsets is answered with OffsetsCommitted"
             _check(answer.partitions, names)
 
         wanted = [NewOffset(partition, offset) for partition, offset in sorted(offsets.items())]
@@ -102,7 +102,7 @@ class GroupAdmin(ClientCore):
         self, group: str, partitions: Sequence[Partition], names: Mapping[TopicId, str], timeout: float
     ) -> PendingRequest[None]:
         def read(answer: object) -> None:
-            assert isinstance(answer, OffsetsDeleted), "who deletes gets a verdict"
+            assert isinstance(answer, OffsetsDeleted), "DeleteOffsets is answered with OffsetsDeleted"
             _check(answer.partitions, names)
 
         request = DeleteOffsets(0, group, ANY_TERM, list(partitions))
@@ -118,21 +118,21 @@ class GroupAdmin(ClientCore):
         self, queries: Mapping[tuple[str, int], int], timeout: float
     ) -> PendingRequest[dict[TopicPartition, int]]:
         def read(answer: object) -> dict[TopicPartition, int]:
-            assert isinstance(answer, OffsetsLookedUp), "who looks up gets offsets"
+            assert isinstance(answer, OffsetsLookedUp), "a lookup of offsets is answered with offsets"
             return {TopicPartition(*at): offset for at, (offset, _) in answer.found.items()}
 
         asked = [(topic, index, when) for (topic, index), when in queries.items()]
         return self._ask(lambda reply: LookUp(reply, asked, int(timeout * 1000)), timeout, read)
 
 
-def names_of(picture: Described) -> dict[TopicId, str]:
+def names_of(description: Described) -> dict[TopicId, str]:
     """Return the names of all topics by id."""
-    return {topic.id: topic.name for topic in picture.topics}
+    return {topic.id: topic.name for topic in description.topics}
 
 
-def ids_of(picture: Described, places: Sequence[tuple[str, int]]) -> dict[tuple[str, int], Partition]:
+def ids_of(description: Described, places: Sequence[tuple[str, int]]) -> dict[tuple[str, int], Partition]:
     """Find the topic ids of these partitions. Raises UnknownTopic."""
-    topics = {topic.name: topic for topic in picture.topics}
+    topics = {topic.name: topic for topic in description.topics}
     found: dict[tuple[str, int], Partition] = {}
     for name, index in places:
         topic = topics.get(name)
@@ -145,19 +145,19 @@ def ids_of(picture: Described, places: Sequence[tuple[str, int]]) -> dict[tuple[
 
 
 def of_interest(
-    group: GroupDescription | None, committed: Mapping[Partition, object], picture: Described
+    group: GroupDescription | None, committed: Mapping[Partition, object], description: Described
 ) -> dict[TopicPartition, Partition]:
     """Return the partitions that a group reads or has committed offsets for, without those of deleted topics."""
-    names = names_of(picture)
+    names = names_of(description)
     partitions = [*committed]
     for member in group.members if group is not None else ():
         partitions += [Partition(of.topic, index) for of in member.assigned for index in of.partitions]
     return {TopicPartition(names[at.topic], at.index): at for at in sorted(set(partitions)) if at.topic in names}
 
 
-def with_leader(places: Iterable[TopicPartition], picture: Described) -> list[TopicPartition]:
+def with_leader(places: Iterable[TopicPartition], description: Described) -> list[TopicPartition]:
     """Return those of the partitions that have a leader. No broker can tell the end of the others."""
-    led = {(topic.name, part.index) for topic in picture.topics for part in topic.partitions if part.leader >= 0}
+    led = {(topic.name, part.index) for topic in description.topics for part in topic.partitions if part.leader >= 0}
     return [at for at in places if at in led]
 
 
@@ -199,9 +199,9 @@ def queries_at(places: Iterable[tuple[str, int]], at: Where) -> dict[tuple[str, 
     return dict.fromkeys(places, start.timestamp if start.timestamp >= 0 else start.offset)
 
 
-def partitions_of(picture: Described, topics: Iterable[str]) -> list[TopicPartition]:
+def partitions_of(description: Described, topics: Iterable[str]) -> list[TopicPartition]:
     """Return all partitions of these topics. Raises UnknownTopic."""
-    known = {topic.name: len(topic.partitions) for topic in picture.topics}
+    known = {topic.name: len(topic.partitions) for topic in description.topics}
     for name in topics:
         if name not in known:
             raise UnknownTopic(f"there is no topic {name}: create it first, or check its name")

@@ -1,7 +1,7 @@
 """Makes plans that spread replicas evenly over brokers. `Admin.reassign` executes a plan.
 
-    picture = admin.describe_cluster()
-    plan = plan_of(picture)                       # {(topic, partition): replicas}, without unchanged partitions
+    description = admin.describe_cluster()
+    plan = plan_of(description)                       # {(topic, partition): replicas}, without unchanged partitions
     refused = admin.reassign(plan)
 
 A plan moves as few replicas as possible. A new plan that is made in the middle of the moves has only the moves that are
@@ -23,14 +23,16 @@ Place = tuple[str, int]
 Plan = dict[Place, tuple[int, ...]]
 
 
-def plan_of(picture: Described, brokers: Collection[int] | None = None, topics: Collection[str] | None = None) -> Plan:
+def plan_of(
+    description: Described, brokers: Collection[int] | None = None, topics: Collection[str] | None = None
+) -> Plan:
     """Plan how these brokers should share the replicas evenly. None means all brokers that are not being
     decommissioned.
 
     With `topics`, the plan moves and balances only the partitions of these topics. Raises Refused if there are too few
     brokers, or if one of them is not registered.
     """
-    known = {broker.broker: broker for broker in picture.brokers}
+    known = {broker.broker: broker for broker in description.brokers}
     chosen = [number for number in known if not known[number].draining] if brokers is None else list(brokers)
     for number in chosen:
         if number not in known:
@@ -38,7 +40,7 @@ def plan_of(picture: Described, brokers: Collection[int] | None = None, topics: 
             raise Refused(f"there is no broker {number} in the cluster: there are {there_are}")
     placed = {
         (topic.name, partition.index): _replicas(partition)
-        for topic in picture.topics
+        for topic in description.topics
         if topics is None or topic.name in topics
         for partition in topic.partitions
     }
@@ -47,7 +49,7 @@ def plan_of(picture: Described, brokers: Collection[int] | None = None, topics: 
         largest = next(f"{name}-{index}" for (name, index), replicas in placed.items() if len(replicas) == most)
         raise Refused(f"{largest} has {most} replicas, which do not fit on {len(chosen)} brokers: name more brokers")
     candidates = [Candidate(number, known[number].rack, down=known[number].fenced) for number in sorted(chosen)]
-    ids = {topic.name: topic.id for topic in picture.topics}
+    ids = {topic.name: topic.id for topic in description.topics}
     names = {topic_id: name for name, topic_id in ids.items()}
     plan = rebalanced({(ids[name], index): replicas for (name, index), replicas in placed.items()}, candidates)
     return {(names[topic_id], index): replicas for (topic_id, index), replicas in sorted(plan.items())}
@@ -69,12 +71,12 @@ class Effect(NamedTuple):
         return self.moved / self.replicas if self.replicas else 0.0
 
 
-def effect_of(picture: Described, plan: Mapping[Place, Iterable[int]]) -> Effect:
+def effect_of(description: Described, plan: Mapping[Place, Iterable[int]]) -> Effect:
     """Compute the effect of a plan without executing it."""
-    before: Counter[int] = Counter({broker.broker: 0 for broker in picture.brokers})
-    after: Counter[int] = Counter({broker.broker: 0 for broker in picture.brokers})
+    before: Counter[int] = Counter({broker.broker: 0 for broker in description.brokers})
+    after: Counter[int] = Counter({broker.broker: 0 for broker in description.brokers})
     moved = 0
-    for topic in picture.topics:
+    for topic in description.topics:
         for partition in topic.partitions:
             now = _replicas(partition)
             then = tuple(plan.get((topic.name, partition.index), now))

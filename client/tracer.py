@@ -69,14 +69,14 @@ class _Outlet:
 
     def begin(self, reply: Reply) -> None:
         self._reply = reply
-        self.picture: PartitionDescription | None = None
+        self.description: PartitionDescription | None = None
         self.sent_at = self.acknowledged_at = self.consumed_at = 0.0
         self.offset = -1
         self.answers: dict[int, list[_Answer]] = {}
         self._asked: dict[int, float] = {}
 
-    def began(self, picture: PartitionDescription) -> None:
-        self.picture = picture
+    def began(self, description: PartitionDescription) -> None:
+        self.description = description
 
     def asked(self, broker: int) -> None:
         self._asked[broker] = time.perf_counter()
@@ -138,14 +138,14 @@ class Tracer(ClientCore):
 
 
 def _way(topic: str, partition: int, size: int, seen: _Outlet) -> RecordTrace:
-    picture, offset = seen.picture, seen.offset
-    assert picture is not None, "it is done"
+    description, offset = seen.description, seen.offset
+    assert description is not None, "a finished trace has the description of its partition"
 
     def since(moment: float) -> float:
         return round((moment - seen.sent_at) * 1000, 3)
 
-    leader = f"b{picture.leader}"
-    sent = f"a producer sent it to {leader}, the leader in epoch {picture.leader_epoch}"
+    leader = f"b{description.leader}"
+    sent = f"a producer sent it to {leader}, the leader in epoch {description.leader_epoch}"
     steps = [
         TraceStep(0.0, 0.0, "sent", 0, sent),
         _at(
@@ -156,14 +156,14 @@ def _way(topic: str, partition: int, size: int, seen: _Outlet) -> RecordTrace:
         _at(since(seen.consumed_at), "consumed", f"a consumer that waited at {leader} has it"),
     ]
     for broker, answers in seen.answers.items():
-        for what, field, sentence in _stages(broker, picture):
+        for what, field, sentence in _stages(broker, description):
             found = _first(answers, field, offset)
             if found is not None:
                 after, came = found
                 steps.append(TraceStep(since(came), max(0.0, since(after)), what, broker, sentence))
     trips = sorted(answer.came - answer.asked for answers in seen.answers.values() for answer in answers)
     return RecordTrace(
-        topic, partition, offset, picture.leader, picture.leader_epoch, list(picture.isr), size,
+        topic, partition, offset, description.leader, description.leader_epoch, list(description.isr), size,
         round(trips[len(trips) // 2] * 1000, 3), sorted(steps, key=lambda step: (step.at_ms, step.what)),
     )  # fmt: skip
 
@@ -172,11 +172,11 @@ def _at(moment: float, what: str, sentence: str) -> TraceStep:
     return TraceStep(moment, moment, what, 0, sentence)
 
 
-def _stages(broker: int, picture: PartitionDescription) -> list[tuple[str, str, str]]:
+def _stages(broker: int, description: PartitionDescription) -> list[tuple[str, str, str]]:
     """Return the steps that can be observed at a replica: for each step its name, the offset that shows it, and a
     sentence.
     """
-    if broker == picture.leader:
+    if broker == description.leader:
         return [
             ("appended", "end", f"b{broker}, the leader, has appended it"),
             ("durable", "durable", f"b{broker} has it on disk"),

@@ -66,7 +66,7 @@ class ZeroMqRuntime:
             raise ForkedClient("this client was made before a fork: make a new one in the child process")
         if self._failure:
             raise BarnabasError(self._failure)
-        assert self._node_loop is not None, "start first"
+        assert self._node_loop is not None, "the runtime was started"
         self._node_loop.tell(CLIENT, message)
 
     def close(self) -> None:

@@ -72,7 +72,7 @@ class Cluster:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults` and `broker_configs`
         override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
         """
-        self._given = config is not None
+        self._has_config = config is not None
         if config is None:
             config = local(brokers)
         elif not isinstance(config, ClusterConfig):
@@ -87,7 +87,7 @@ class Cluster:
         self._isolation = isolation
         self._guard: ForkGuard | None = None  # None: the cluster was not started yet
         self._formatted: FormattedCluster | None = None
-        self._hosting: NodeBackend | None = None
+        self._backend: NodeBackend | None = None
         self._admin: Admin | None = None
         self._origin: Snapshot | None = None  # None: this cluster is not a fork
 
@@ -99,7 +99,7 @@ class Cluster:
         If the data directory was used before, a node that cannot start does not stop the others. They serve while they
         have a majority of the controllers, and a RuntimeWarning says why the node did not start.
         """
-        if self._hosting is not None:
+        if self._backend is not None:
             raise ClusterRefused("this cluster is started already: stop it first.")
         self._guard = ForkGuard("cluster")
         choosing_ports(self._start_once)
@@ -114,9 +114,9 @@ class Cluster:
                 copy_identities(self._origin, directory)
             self._formatted = prepare(self._configured(directory))
             hosting = ProcessBackend if self._isolation == "process" else ThreadBackend
-            self._hosting = hosting(self._formatted, temporary=temporary)
+            self._backend = hosting(self._formatted, temporary=temporary)
             if self._origin is None:
-                self._hosting.start()
+                self._backend.start()
             else:
                 load_into(self._formatted, self._origin)  # meanwhile the launcher imports its modules
                 self._start_in_sync()
@@ -127,7 +127,7 @@ class Cluster:
     def _configured(self, directory: Path) -> ClusterConfig:
         """Return the configuration to start. Without a cluster file, it keeps the topic defaults of the last start."""
         config = self._config.with_data(str(directory))
-        before = None if self._given else read_formatted(directory)
+        before = None if self._has_config else read_formatted(directory)
         if before is None:
             return config
         config = replace(config, topic_defaults=before.config.topic_defaults)
@@ -138,24 +138,24 @@ class Cluster:
 
         In a forked child process the call does nothing either, because the cluster still serves the parent process.
         """
-        if self._hosting is None or (self._guard is not None and self._guard.forked):
+        if self._backend is None or (self._guard is not None and self._guard.forked):
             return
         temporary = self._data is None
         if not temporary:
-            self._hosting.stop(patience)
+            self._backend.stop(patience)
         self._end(temporary, self.directory)
 
     def _end(self, temporary: bool, directory: Path) -> None:
         self._close_admin()
-        if self._hosting is not None:
-            self._hosting.close()
-            self._hosting = None
+        if self._backend is not None:
+            self._backend.close()
+            self._backend = None
         self._formatted = None
         if temporary:
             shutil.rmtree(directory, ignore_errors=True)  # the launcher removes it too, unless it was killed
 
     def __enter__(self) -> Self:
-        return self if self._origin is not None and self._hosting is not None else self.start()
+        return self if self._origin is not None and self._backend is not None else self.start()
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
         self.stop()
@@ -289,13 +289,13 @@ class Cluster:
 
     def leaders(self, topic: str) -> list[int]:
         """Return the leader of each partition, in the order of the partitions; -1 for a partition without a leader."""
-        [picture] = self._asking().describe_topics([topic])
-        return [found.leader for found in sorted(picture.partitions, key=lambda partition: partition.index)]
+        [description] = self._asking().describe_topics([topic])
+        return [found.leader for found in sorted(description.partitions, key=lambda partition: partition.index)]
 
     def isr(self, topic: str, partition: int) -> list[int]:
         """Return the nodes that are in the ISR of a partition."""
-        [picture] = self._asking().describe_topics([topic])
-        return next((sorted(found.isr) for found in picture.partitions if found.index == partition), [])
+        [description] = self._asking().describe_topics([topic])
+        return next((sorted(found.isr) for found in description.partitions if found.index == partition), [])
 
     def workloads(self) -> "dict[int, WorkloadStatus]":
         """Return the counts of the cluster file's producers and consumers by node. They are up to a second old."""
@@ -315,12 +315,12 @@ class Cluster:
         began = time.monotonic()
         while True:
             try:
-                [picture] = self._asking().describe_topics([topic])
+                [description] = self._asking().describe_topics([topic])
             except BarnabasError:
                 if time.monotonic() - began > timeout:
                     raise
             else:
-                if all(len(partition.isr) == len(partition.replicas) for partition in picture.partitions):
+                if all(len(partition.isr) == len(partition.replicas) for partition in description.partitions):
                     return time.monotonic() - began
                 if time.monotonic() - began > timeout:
                     raise ClusterRefused(f"the in-sync replicas of {topic} are not whole after {timeout:g} s.")
@@ -438,10 +438,10 @@ class Cluster:
     def _hosts(self, *nodes: int) -> NodeBackend:
         for node in nodes:
             known_node(self.formatted, node)
-        if self._hosting is None or self._guard is None:
+        if self._backend is None or self._guard is None:
             raise ClusterRefused("this cluster is not running: start it, or use it in a `with` statement.")
         self._guard.check_process()
-        return self._hosting
+        return self._backend
 
     def _close_admin(self) -> None:
         if self._admin is not None:

@@ -214,7 +214,7 @@ class Nemesis(NullObserver):
     def _is_crippled(self, host: Host) -> bool:
         """Return whether this host has a replica that stays offline until an operator restarts the node."""
         broker = None if host.node is None else host.node.actors.get("broker")
-        return isinstance(broker, Broker) and bool(broker.offline.until_restart)
+        return isinstance(broker, Broker) and bool(broker.offline_replicas.until_restart)
 
     def _restart_later(self, name: str, delay: Micros) -> None:
         if name in self._down:

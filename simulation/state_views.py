@@ -256,7 +256,7 @@ class CoordinatorView:
     def topics(self) -> Topics:
         return self.shard.topics
 
-    def picture(self, group: str) -> tuple[str, int]:
+    def description(self, group: str) -> tuple[str, int]:
         """Return the state of a group, and the number of its members."""
         found = next((listed for listed in self.shard.listings() if listed.group == group), None)
         return ("Empty" if found is None else found.state), self.shard.members(group)

@@ -199,7 +199,7 @@ class _Verify:
         self.compacted = read_purged(reader, directory) != -1
         self.findings: list[Finding] = []
         self.epochs: LeaderEpochCache | None = None
-        self.begun: dict[int, int] = {}  # epoch -> base offset of its first batch
+        self.epoch_starts: dict[int, int] = {}  # epoch -> base offset of its first batch
         self.end = 0
 
     def run(self) -> list[Finding]:
@@ -276,7 +276,7 @@ class _Verify:
 
     def _epoch(self, path: str, position: int, header: BatchHeader) -> None:
         epoch = header.leader_epoch
-        self.begun.setdefault(epoch, header.base_offset)
+        self.epoch_starts.setdefault(epoch, header.base_offset)
         if self.epochs is None or not self.epochs.entries:
             if self.epochs is not None:
                 self._found(path, position, f"leader epoch {epoch} is not in the epoch checkpoint")
@@ -297,7 +297,7 @@ class _Verify:
             return
         path = f"{self.directory}/{EPOCH_CHECKPOINT}"
         for number, (epoch, begin) in enumerate(self.epochs.entries):
-            found = self.begun.get(epoch)
+            found = self.epoch_starts.get(epoch)
             if found is None and begin == self.end and number == len(self.epochs.entries) - 1:
                 continue
             if found is None:

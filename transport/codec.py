@@ -88,19 +88,19 @@ class Codec:
     """
 
     def __init__(self) -> None:
-        self._out: list[Buffer] = []
-        self._embedded = 0
-        self._in: Sequence[Buffer] = ()
-        self._used = 0
+        self._encoded_frames: list[Buffer] = []
+        self._embedded_bytes = 0
+        self._received_frames: Sequence[Buffer] = ()
+        self._used_frames = 0
         self._encoder = msgspec.msgpack.Encoder(enc_hook=self._put)
         self._decoder = msgspec.msgpack.Decoder(_Wire, dec_hook=self._get)
 
     def encode(self, envelope: Envelope) -> list[Buffer]:
         """Return the frames of a message. Payloads are not copied."""
-        self._out = [b""]
-        self._embedded = 0
-        self._out[0] = self._encoder.encode(envelope)
-        return self._out
+        self._encoded_frames = [b""]
+        self._embedded_bytes = 0
+        self._encoded_frames[0] = self._encoder.encode(envelope)
+        return self._encoded_frames
 
     def decode(self, frames: Sequence[Buffer]) -> Envelope:
         """Return the message in these frames. Raises ProtocolError."""
@@ -108,8 +108,8 @@ class Codec:
             raise ProtocolError(f"a message has 1 to {MAX_FRAMES} frames, this one has {len(frames)}")
         if len(frames[0]) > MAX_HEADER:
             raise ProtocolError(f"an envelope has at most {MAX_HEADER} bytes, this one has {len(frames[0])}")
-        self._in = frames
-        self._used = 0
+        self._received_frames = frames
+        self._used_frames = 0
         try:
             envelope = self._decoder.decode(frames[0])
         except msgspec.DecodeError as error:
@@ -118,30 +118,30 @@ class Codec:
         except (RecursionError, UnicodeDecodeError) as error:
             raise ProtocolError(f"not an envelope: {type(error).__name__}") from None
         finally:
-            self._in = ()
+            self._received_frames = ()
         if envelope.version != VERSION:
             raise AnotherVersion(envelope.version)
-        if self._used != len(frames) - 1:
-            raise ProtocolError(f"{len(frames) - 1} payload frames, but the envelope names {self._used}")
+        if self._used_frames != len(frames) - 1:
+            raise ProtocolError(f"{len(frames) - 1} payload frames, but the envelope names {self._used_frames}")
         return envelope
 
     def _put(self, value: object) -> int | Buffer:
         if not isinstance(value, Payload):
             raise NotImplementedError(f"{type(value).__name__} is not part of any message")
         size = len(value.data)
-        if size <= EMBEDDED and self._embedded + size <= EMBEDDED_ALL:
-            self._embedded += size
+        if size <= EMBEDDED and self._embedded_bytes + size <= EMBEDDED_ALL:
+            self._embedded_bytes += size
             return value.data
-        self._out.append(value.data)
-        return len(self._out) - 1
+        self._encoded_frames.append(value.data)
+        return len(self._encoded_frames) - 1
 
     def _get(self, kind: type, value: object) -> Payload:
         if type(value) is bytes and kind is Payload:
             return Payload(value)
-        if kind is not Payload or type(value) is not int or not 0 < value < len(self._in):
+        if kind is not Payload or type(value) is not int or not 0 < value < len(self._received_frames):
             raise ValueError(f"no payload frame {value!r}")
-        self._used += 1
-        return Payload(self._in[value])
+        self._used_frames += 1
+        return Payload(self._received_frames[value])
 
 
 def _check_version(envelope: Buffer) -> None:

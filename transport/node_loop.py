@@ -195,7 +195,7 @@ class NodeLoop:
         self.endpoint = ""  # set before `on_start` is called
         self.broadcast_endpoint: str | None = None
         self.ended: Ended | None = None
-        self._make = (lambda _: node) if isinstance(node, Node) else node
+        self._make_node = (lambda _: node) if isinstance(node, Node) else node
         self._disk = disk
         self._bind = bind
         self._broadcast = broadcast
@@ -216,16 +216,16 @@ class NodeLoop:
         self._refused: set[tuple[str, str]] = set()  # endpoints and versions that were already reported
         self._log = log
         self._signals = dict(signals or {})
-        self._told: deque[tuple[str, Message]] = deque()
+        self._posted: deque[tuple[str, Message]] = deque()
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._woken = True  # a call of `_listen` is scheduled, and will see everything in `_told`
-        self._over: asyncio.Future[None] | None = None
+        self._woken = True  # a call of `_listen` is scheduled, and will see everything in `_posted`
+        self._finished: asyncio.Future[None] | None = None
         self._node: Node | None = None
         self._sockets: Sockets | None = None
-        self._elsewhere: BackgroundWork | None = None
+        self._background: BackgroundWork | None = None
         self._scheduled = False
-        self._alarm: asyncio.TimerHandle | None = None
-        self._alarm_at = inf
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = inf
 
     # --- Any thread may call these ---
 
@@ -233,7 +233,7 @@ class NodeLoop:
         """Send a message to one of the node's actors. Messages keep their order. The call does not wait; after the end
         the message is dropped.
         """
-        self._told.append((actor, message))
+        self._posted.append((actor, message))
         if not self._woken:
             self._woken = True
             self._post(self._listen)
@@ -269,7 +269,7 @@ class NodeLoop:
     @property
     def node(self) -> Node:
         """The node. Only available from `on_start` on."""
-        assert self._node is not None, "the shell has not started"
+        assert self._node is not None, "the node loop was started"
         return self._node
 
     @property
@@ -286,11 +286,11 @@ class NodeLoop:
 
     async def serve(self) -> Ended:
         """Run the node until its end, in the current event loop. Raises TransportError before any actor starts."""
-        assert self._loop is None, "a shell runs once"
+        assert self._loop is None, "a node loop runs once"
         loop = self._loop = asyncio.get_running_loop()
         before = loop.get_exception_handler()
         loop.set_exception_handler(self._escaped)
-        over = self._over = loop.create_future()
+        over = self._finished = loop.create_future()
         self._sockets = Sockets(
             loop, self, self._topics, watch_all=self._watch_all, insecure=self._insecure, dial=self._dial
         )
@@ -303,7 +303,7 @@ class NodeLoop:
                     loop.add_signal_handler(number, action)
                 loop.call_soon(self._begin)
                 await over
-            assert self.ended is not None, "it is over"
+            assert self.ended is not None, "a node loop that has ended has a reason"
             if self._listener is not None and self.ended.how in GRACEFUL:
                 await self._listener.drain(LINGER_MS / 1000)
             return self.ended
@@ -324,10 +324,10 @@ class NodeLoop:
             self.broadcast_endpoint = sockets.bind_broadcast(self._broadcast)
 
     def _begin(self) -> None:
-        node = self._node = self._make(self.endpoint)
+        node = self._node = self._make_node(self.endpoint)
         # every disk has the methods for flushing; the type of `node.disk` hides them from actors
         disk = self._disk or cast(Flushable, node.disk)
-        self._elsewhere = BackgroundWork(disk, self._post, self._synced, self._job_done)
+        self._background = BackgroundWork(disk, self._post, self._synced, self._job_done)
         for endpoint in self._first_subscriptions:
             self.subscribe(endpoint)
         for endpoint in self._first_watched:
@@ -353,7 +353,7 @@ class NodeLoop:
 
     def _listen(self) -> None:
         self._woken = False  # reset this first, so that a message that is added from now on schedules `_listen` again
-        if self._told:
+        if self._posted:
             self.ready()
 
     def _turn(self) -> None:
@@ -365,8 +365,8 @@ class NodeLoop:
         listener = self._listener
         for _ in range(TURN_MESSAGES):
             idle = True
-            if self._told:
-                actor, message = self._told.popleft()
+            if self._posted:
+                actor, message = self._posted.popleft()
                 node.tell(actor, message, *now_and_wall())
                 at, idle = self._handled(node, at, message), False
             if listener is not None and listener.pending and not self.ended:
@@ -398,17 +398,19 @@ class NodeLoop:
             listener.turned()
         if sockets.touched:
             sockets.settle()
-        if sockets.readable or self._told or (listener is not None and listener.pending):
+        if sockets.readable or self._posted or (listener is not None and listener.pending):
             self.ready()
-        if self._elsewhere is not None:
-            self._elsewhere.flush()
+        if self._background is not None:
+            self._background.flush()
         deadline = node.deadline
-        if deadline is not None and not self._alarm_at <= deadline < self._alarm_at + EARLY_MS:
+        if deadline is not None and not self._timer_at <= deadline < self._timer_at + EARLY_MS:
             self._set_alarm(deadline)
 
     def _carry_out(self, node: Node) -> None:
         effects = node.flush()
-        assert self._sockets is not None and self._elsewhere is not None, "made before the node starts"
+        assert self._sockets is not None and self._background is not None, (
+            "sockets and background threads exist before the node starts"
+        )
         for actor, event in effects.events:
             self._on_event(actor, event)
         listener = self._listener
@@ -420,14 +422,14 @@ class NodeLoop:
         for topic, envelope in effects.published:
             self._sockets.publish(topic, envelope)
         for job_id, job in effects.jobs:
-            self._elsewhere.submit(job_id, job)
+            self._background.submit(job_id, job)
         if effects.stop is not None:
             self._finish(Ended(Ending.STOPPED, effects.stop))
 
     def _input(self, what: str, give: Callable[[Millis, Millis], None]) -> None:
         """Give the node an input that is not a message or a timer."""
         node, sockets = self._node, self._sockets
-        if node is None or sockets is None or self._over is None or self._over.done():
+        if node is None or sockets is None or self._finished is None or self._finished.done():
             return
         began = perf_counter()
         give(*now_and_wall())
@@ -450,15 +452,15 @@ class NodeLoop:
         """
         if self._loop is None or self.ended is not None:
             return
-        if self._alarm is not None:
-            self._alarm.cancel()
-        self._alarm_at = deadline
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer_at = deadline
         # Round up: uvloop counts whole milliseconds, and an alarm that is early would be set again and again.
         delay = (deadline - monotonic_ns() // 1_000_000) / 1000
-        self._alarm = self._loop.call_later(max(0.0, delay), self._ring)
+        self._timer = self._loop.call_later(max(0.0, delay), self._ring)
 
     def _ring(self) -> None:
-        self._alarm, self._alarm_at = None, inf
+        self._timer, self._timer_at = None, inf
         self._turn()
 
     # --- Results of other threads ---
@@ -524,12 +526,12 @@ class NodeLoop:
                 self._loop.call_soon(self._finish_if_flushed)
 
     def _finish_if_flushed(self) -> None:
-        if self.ended is None or self._over is None or self._over.done():
+        if self.ended is None or self._finished is None or self._finished.done():
             return
-        if self._elsewhere is not None:
-            self._elsewhere.flush()
-        if self._elsewhere is None or not self._elsewhere.flushing:
-            self._over.set_result(None)
+        if self._background is not None:
+            self._background.flush()
+        if self._background is None or not self._background.flushing:
+            self._finished.set_result(None)
 
     def _escaped(self, loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
         """End the loop after an exception in a callback, because the state of the node or its disk may be wrong."""
@@ -542,19 +544,19 @@ class NodeLoop:
         else:
             self._log("".join(traceback.format_exception(error)).rstrip())
             self.ended = Ended(Ending.BUG, f"{type(error).__name__}: {error}")
-        if self._over is not None and not self._over.done():
-            self._over.set_result(None)
+        if self._finished is not None and not self._finished.done():
+            self._finished.set_result(None)
 
     def _close(self) -> None:
         graceful = self.ended is not None and self.ended.how in GRACEFUL
-        if self._alarm is not None:
-            self._alarm.cancel()
+        if self._timer is not None:
+            self._timer.cancel()
         if self._listener is not None:
             self._listener.close()
         if self._sockets is not None:
             self._sockets.close(LINGER_MS if graceful else 0)
-        if self._elsewhere is not None:
-            self._elsewhere.close(wait=graceful)
+        if self._background is not None:
+            self._background.close(wait=graceful)
 
     def _post(self, action: Callable[[], None]) -> None:
         """Run a function on the event loop. Any thread may call this."""
@@ -564,7 +566,7 @@ class NodeLoop:
 
     @property
     def _open_sockets(self) -> Sockets:
-        assert self._sockets is not None, "the shell has not started"
+        assert self._sockets is not None, "the node loop was started"
         return self._sockets
 
 

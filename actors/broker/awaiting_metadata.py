@@ -28,26 +28,26 @@ class AwaitingMetadata:
     """The requests that wait for newer metadata, in the order of their arrival."""
 
     def __init__(self) -> None:
-        self._waiting: dict[int, tuple[Address, Request]] = {}
-        self._number = 0
+        self._requests: dict[int, tuple[Address, Request]] = {}
+        self._last_timer_id = 0
 
     def defer_if_newer(self, sender: Address, request: Request, image: MetadataImage, ctx: Context) -> bool:
         """Delay a request if it names a newer leader epoch than the image has. Return True if it waits now."""
-        if len(self._waiting) >= MAX_WAITING or not any(_newer(image, *asked) for asked in asked_for(request)):
+        if len(self._requests) >= MAX_WAITING or not any(_newer(image, *asked) for asked in asked_for(request)):
             return False
-        self._number += 1
-        self._waiting[self._number] = (sender, request)
-        ctx.set_timer(MetadataWaitTimer(self._number), WAIT_MS)
+        self._last_timer_id += 1
+        self._requests[self._last_timer_id] = (sender, request)
+        ctx.set_timer(MetadataWaitTimer(self._last_timer_id), WAIT_MS)
         return True
 
     def drain(self, number: int | None, ctx: Context) -> list[tuple[Address, Request]]:
         """Remove and return the request with this number, whose time is over. With None, return all requests: the
         metadata has changed.
         """
-        numbers = list(self._waiting) if number is None else [number]
+        numbers = list(self._requests) if number is None else [number]
         taken = []
         for each in numbers:
-            delayed = self._waiting.pop(each, None)
+            delayed = self._requests.pop(each, None)
             if delayed is not None:
                 ctx.cancel_timer(MetadataWaitTimer(each))
                 taken.append(delayed)

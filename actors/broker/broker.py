@@ -166,28 +166,43 @@ class Broker(Actor):
         )
         self.metadata = MetadataFollower(config.cluster_id, config.controllers)
         self.metadata.image.static_configs = config.static_configs
-        self.logs = Replicas()
-        self.offline = OfflineReplicas(
-            config.id, config.controllers, self.logs, self.lifecycle, self.metadata, self._abandon, self._role_changed
-        )
-        self.stopping = ControlledShutdown(self.lifecycle, self.logs, self._failed, config.stop_ms)
-        served = ServedPartitions(self.logs.open, self.offline, self.metadata, self.lifecycle, self.stopping)
-        self.proposals = IsrProposals(config.id, config.controllers)
-        self.followers = FollowerFetches(
-            self.logs.open,
+        self.replica_manager = Replicas()
+        self.offline_replicas = OfflineReplicas(
+            config.id,
+            config.controllers,
+            self.replica_manager,
+            self.lifecycle,
             self.metadata,
-            self.proposals,
+            self._abandon,
+            self._role_changed,
+        )
+        self.controlled_shutdown = ControlledShutdown(
+            self.lifecycle, self.replica_manager, self._failed, config.stop_ms
+        )
+        served = ServedPartitions(
+            self.replica_manager.open, self.offline_replicas, self.metadata, self.lifecycle, self.controlled_shutdown
+        )
+        self.isr_proposals = IsrProposals(config.id, config.controllers)
+        self.follower_fetches = FollowerFetches(
+            self.replica_manager.open,
+            self.metadata,
+            self.isr_proposals,
             self._advance,
             self._failed,
             config.replica_lag_ms,
         )
-        self.in_sync = IsrMaintenance(
-            self.logs.open, self.proposals, self.followers, self.lifecycle, self.metadata, self._isr_changed
+        self.isr_maintenance = IsrMaintenance(
+            self.replica_manager.open,
+            self.isr_proposals,
+            self.follower_fetches,
+            self.lifecycle,
+            self.metadata,
+            self._isr_changed,
         )
         self.fetchers = Fetchers(
             config.id,
             config.directory_id,
-            self.logs.open,
+            self.replica_manager.open,
             self.metadata,
             config.fetch_wait_ms,
             config.fetch_retry_ms,
@@ -195,29 +210,39 @@ class Broker(Actor):
             config.small_answer_bytes,
             self._failed,
         )
-        self.questions = BrokerQueries(
-            config.id, config.cluster_id, config.controllers, config.broadcasts, self.metadata, self.logs.open
+        self.queries = BrokerQueries(
+            config.id,
+            config.cluster_id,
+            config.controllers,
+            config.broadcasts,
+            self.metadata,
+            self.replica_manager.open,
         )
         self.producer_ids = ProducerIdPool(config.id, config.controllers)
         self.reads = Reads(served, self._failed)
         self.writes = Writes(served, self._appended, self._advance, self._failed)
-        self.damage = CorruptLogs(
-            config.id, config.controllers, self.logs, self.lifecycle, self.metadata, self.writes.acks
+        self.corrupt_logs = CorruptLogs(
+            config.id, config.controllers, self.replica_manager, self.lifecycle, self.metadata, self.writes.purgatory
         )
-        self.measuring = Metrics(config.id, self.logs.open, self.lifecycle)
-        self.lookup = CoordinatorLookup(config.id, config.controllers, self.lifecycle, self.metadata)
-        self.coordinators = CoordinatorLogs(served, self.metadata, self._appended, self._failed, config.coordinators)
-        self.expiration = ProducerExpiration(config.id, self.logs.open, self.metadata)
-        self.retention = Retention(config.id, self.logs.open, self.metadata, self._start_moved, self._failed)
-        self.cleaner = Cleaner(config.id, self.logs.open, self.metadata, self._touched, self._failed)
-        self.deletion = RecordDeletion(config.id, served, self.metadata, self._start_moved, self._failed)
-        self.space = DiskSpace(config.id)
-        self._pending = PendingRoles(config.id, config.roles_at_once)
-        self._reviews = RoundRobin(self.logs.open, REVIEWS_PER_TICK)
+        self.metrics = Metrics(config.id, self.replica_manager.open, self.lifecycle)
+        self.coordinator_lookup = CoordinatorLookup(config.id, config.controllers, self.lifecycle, self.metadata)
+        self.coordinator_logs = CoordinatorLogs(
+            served, self.metadata, self._appended, self._failed, config.coordinators
+        )
+        self.producer_expiration = ProducerExpiration(config.id, self.replica_manager.open, self.metadata)
+        self.retention = Retention(config.id, self.replica_manager.open, self.metadata, self._start_moved, self._failed)
+        self.cleaner = Cleaner(config.id, self.replica_manager.open, self.metadata, self._touched, self._failed)
+        self.record_deletion = RecordDeletion(config.id, served, self.metadata, self._start_moved, self._failed)
+        self.disk_space = DiskSpace(config.id)
+        self._pending_roles = PendingRoles(config.id, config.roles_at_once)
+        self._reviews = RoundRobin(self.replica_manager.open, REVIEWS_PER_TICK)
         self._unsynced: dict[Partition, None] = {}
-        self._ahead = AwaitingMetadata()
+        self._awaiting_metadata = AwaitingMetadata()
         self._same_boot = False
-        self._life = (0, Generation(0))  # the number of this start, and the flush generation at which it is durable
+        self._boot_count = (
+            0,
+            Generation(0),
+        )  # the number of this start, and the flush generation at which it is durable
         self._serving = False  # the metadata is applied beyond this broker's own registration
 
     # --- State for other parts of the node ---
@@ -237,11 +262,11 @@ class Broker(Actor):
     def on_start(self, ctx: Context) -> None:
         marker = read_clean_shutdown(ctx.disk)
         if marker is not None:
-            self.stopping.inherited = marker.broker_epoch
+            self.controlled_shutdown.previous_broker_epoch = marker.broker_epoch
             remove_clean_shutdown(ctx.disk)
         self._same_boot = bool(self.config.boot_id) and _read_boot(ctx) == self.config.boot_id
-        self._life = boot_count.next_boot(ctx.disk)
-        self.logs.recover(clean=marker is not None, ctx=ctx)
+        self._boot_count = boot_count.next_boot(ctx.disk)
+        self.replica_manager.recover(clean=marker is not None, ctx=ctx)
         self.metadata.start(ctx)
         self.retention.start(ctx)
         self._maybe_register(ctx)
@@ -249,14 +274,14 @@ class Broker(Actor):
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
         # The three messages of a write come first, because they are the most frequent.
         if type(message) is Fetch:
-            self.followers.on_fetch(sender, message, ctx)
-            if self.proposals.waiting:
-                self.in_sync.propose(ctx)
-        elif type(message) is Fetched and not self.stopping.closed:
+            self.follower_fetches.on_fetch(sender, message, ctx)
+            if self.isr_proposals.waiting:
+                self.isr_maintenance.propose(ctx)
+        elif type(message) is Fetched and not self.controlled_shutdown.closed:
             for partition in self.fetchers.answered(sender, message, self.lifecycle.broker_epoch, ctx):
                 self._unsynced[partition] = None
                 self.cleaner.client_served()
-        elif type(message) is Produce and message.kafka_client and not self._pending:
+        elif type(message) is Produce and message.kafka_client and not self._pending_roles:
             self.cleaner.client_served()  # Kafka clients name no leader epoch, so they never wait for metadata
             self.writes.produce(sender, message, ctx)
         else:
@@ -268,42 +293,42 @@ class Broker(Actor):
         self._flush_replies(ctx)
 
     def on_turn_end(self, ctx: Context) -> None:
-        sessions = self.followers.sessions
-        while sessions.news:  # a log that cannot be read causes more answers, also to clients
+        sessions = self.follower_fetches.sessions
+        while sessions.ready_followers:  # a log that cannot be read causes more answers, also to clients
             sessions.flush_replies(ctx)
             self._flush_replies(ctx)
 
     def _flush_replies(self, ctx: Context) -> None:
         """Send clients the answers that have become possible while one input was handled, combined per request."""
-        if self.writes.acks.leaving:
-            self.writes.acks.flush_replies(ctx)
-        if self.reads.news:
+        if self.writes.purgatory.ready_replies:
+            self.writes.purgatory.flush_replies(ctx)
+        if self.reads.ready:
             self.reads.flush_replies(ctx)
 
     def _dispatch(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
             case HeartbeatReply():
                 self.lifecycle.on_reply(message, ctx, self.metadata.epoch)
-                self.coordinators.leased(self.lifecycle.lease_until, ctx)
-                self.stopping.maybe_finish(ctx)
+                self.coordinator_logs.leased(self.lifecycle.lease_until, ctx)
+                self.controlled_shutdown.maybe_finish(ctx)
             case MetadataUpdate():
                 self._adopt(self.metadata.on_update(message, ctx), ctx)
                 self.lifecycle.on_active_controller(self.metadata.active, ctx)
             case Produce() | Consume() | FindOffsets() | FindEpochEnds():
                 self.cleaner.client_served()
-                if self._ahead.defer_if_newer(sender, message, self.image, ctx):
+                if self._awaiting_metadata.defer_if_newer(sender, message, self.image, ctx):
                     self.metadata.refresh(ctx)
                 else:
                     self._serve(sender, message, ctx)
             case Synced():
-                self.followers.on_synced(message, ctx)
-                self.in_sync.propose(ctx)
+                self.follower_fetches.on_synced(message, ctx)
+                self.isr_maintenance.propose(ctx)
             case MetadataRange():
                 self._adopt(self.metadata.on_range(message, ctx), ctx)
             case MetadataSnapshot():
                 self._adopt(self.metadata.on_snapshot(message, ctx), ctx)
             case PartitionsAltered():
-                self.in_sync.on_altered(message, ctx)
+                self.isr_maintenance.on_altered(message, ctx)
             case Registered():
                 if self.lifecycle.on_registered(message, ctx):
                     # Only after the registration: a process that never registered must not confirm that the page cache
@@ -312,21 +337,21 @@ class Broker(Actor):
                     self._adopt(True, ctx)
             case AppendRecords():
                 self.cleaner.client_served()
-                self.coordinators.append(sender, message, ctx)
+                self.coordinator_logs.append(sender, message, ctx)
             case FetchLeadership() | Describe() | DescribeConfigs() | ListReassignments() | DescribeLogs():
-                self.questions.answer(sender, message, self._serving, ctx)
+                self.queries.answer(sender, message, self._serving, ctx)
             case Measure():
-                ctx.send(sender, self.measuring.answer(message, self.image, ctx))
+                ctx.send(sender, self.metrics.answer(message, self.image, ctx))
             case FindCoordinator():
                 if self._serving:
-                    self.lookup.find(sender, message, ctx)
+                    self.coordinator_lookup.find(sender, message, ctx)
                 else:
                     ctx.send(sender, refusal(message, ErrorCode.COORDINATOR_NOT_AVAILABLE, "this broker is starting"))
             case InternalTopicCreated():
-                self.lookup.created(message, ctx)
+                self.coordinator_lookup.created(message, ctx)
             case DeleteRecords():
                 self._apply_roles_of(message, ctx)
-                self.deletion.delete(sender, message, ctx)
+                self.record_deletion.delete(sender, message, ctx)
             case GiveProducerId():
                 self.producer_ids.give(sender, message, self.lifecycle.active, self.broker_epoch, ctx)
             case ProducerIdsReserved():
@@ -335,11 +360,11 @@ class Broker(Actor):
                 self.reads.check_records(message, self.replicas.values(), ctx)
             case PeerGone():
                 self.metadata.on_peer_gone(message.node, ctx)
-            case TimeChange(kind="advance") if not self.stopping.closed:
-                self.expiration.time_skipped(message.ms, ctx)
+            case TimeChange(kind="advance") if not self.controlled_shutdown.closed:
+                self.producer_expiration.time_skipped(message.ms, ctx)
                 self._unsynced.update(dict.fromkeys(self.retention.time_skipped(message.at, ctx)))
             case Stop():
-                self.stopping.begin(self.image.end, ctx)
+                self.controlled_shutdown.begin(self.image.end, ctx)
             case _:
                 pass
 
@@ -347,50 +372,50 @@ class Broker(Actor):
         match timer:
             case HeartbeatTimer():
                 if self.lifecycle.keeps_frozen_lease(ctx):
-                    self.coordinators.leased(self.lifecycle.lease_until, ctx)
+                    self.coordinator_logs.leased(self.lifecycle.lease_until, ctx)
                 self.lifecycle.heartbeat(self.image.end, ctx)
             case FetchSessionTimer():
-                self.followers.sessions.on_timer(timer.replica, ctx)
+                self.follower_fetches.sessions.on_timer(timer.replica, ctx)
             case HousekeepingTimer():
                 self._housekeeping(ctx)
             case FetcherTimer() | RestTimer():
                 self.fetchers.on_timer(timer, self.broker_epoch, ctx)
             case HighWatermarkTimer():
-                self.followers.sessions.on_hw_timer(ctx)
+                self.follower_fetches.sessions.on_hw_timer(ctx)
             case ReadTimer():
                 self.reads.on_timer(timer.number, ctx)
             case AckTimer():
                 self.writes.on_timer(ctx)
-            case CleanerTimer() if not self.stopping.closed:
+            case CleanerTimer() if not self.controlled_shutdown.closed:
                 self.cleaner.on_timer(ctx, may_begin=self.retention.trusts_clock(ctx))
             case DeletionTimer():
-                self.deletion.on_timer(timer, ctx)
+                self.record_deletion.on_timer(timer, ctx)
             case RegisterTimer():
                 self.lifecycle.on_register_timer(ctx)
             case ProposalTimer():
-                self.in_sync.on_timer(ctx)
+                self.isr_maintenance.on_timer(ctx)
             case ProducerIdTimer():
                 self.producer_ids.on_timer(self.lifecycle.active, self.broker_epoch, ctx)
             case LookupTimer() | InternalTopicTimer():
-                self.lookup.on_timer(timer, ctx)
+                self.coordinator_lookup.on_timer(timer, ctx)
             case MetadataWaitTimer():
                 self._serve_waiting(timer.number, ctx)
             case RolesTimer():
                 self._apply_pending_roles(ctx)
-            case StrayLogsTimer() if self._pending:
+            case StrayLogsTimer() if self._pending_roles:
                 # Found logs may still be opened for waiting roles.
                 ctx.set_timer(StrayLogsTimer(), self.config.grace_ms)
             case StrayLogsTimer():
-                self.logs.remove_stray_logs(self.image, ctx)
+                self.replica_manager.remove_stray_logs(self.image, ctx)
             case StopTimer():
-                self.stopping.finish(ctx)
+                self.controlled_shutdown.finish(ctx)
             case _:
                 self._adopt(self.metadata.on_timer(timer, ctx), ctx)
 
     def on_job(self, done: JobDone, ctx: Context) -> None:
-        if self.logs.on_job(done):
+        if self.replica_manager.on_job(done):
             self._maybe_register(ctx)
-            for partition in self.offline.reopened(ctx):
+            for partition in self.offline_replicas.reopened(ctx):
                 self._take_role(partition, ctx)
             self._flush_replies(ctx)
             self.fetchers.poll(self.broker_epoch, ctx)
@@ -419,9 +444,9 @@ class Broker(Actor):
             elif replica.following is not None:
                 moved.setdefault(replica.leader, []).append(partition)
         self.fetchers.synced(moved, self.broker_epoch, ctx)
-        if not self.stopping.closed:
+        if not self.controlled_shutdown.closed:
             self.cleaner.synced(ctx)
-        self.stopping.synced(generation, ctx)
+        self.controlled_shutdown.synced(generation, ctx)
         self._flush_replies(ctx)
 
     def _drop_unflushed(self, ctx: Context) -> None:
@@ -436,11 +461,13 @@ class Broker(Actor):
 
     def _maybe_register(self, ctx: Context) -> None:
         """Register when all logs have been read."""
-        if self.lifecycle.state != "recovering" or not self.logs.recovered:
+        if self.lifecycle.state != "recovering" or not self.replica_manager.recovered:
             return
-        claims, nameless = self.logs.claims(ctx.disk)
-        life, after = self._life
-        self.lifecycle.register(claims, nameless, self._same_boot, self.stopping.inherited, ctx, life, after)
+        claims, nameless = self.replica_manager.claims(ctx.disk)
+        life, after = self._boot_count
+        self.lifecycle.register(
+            claims, nameless, self._same_boot, self.controlled_shutdown.previous_broker_epoch, ctx, life, after
+        )
         ctx.set_timer(HousekeepingTimer(), HOUSEKEEPING_MS)
 
     # --- Metadata ---
@@ -458,29 +485,29 @@ class Broker(Actor):
             self.lifecycle.heartbeat(self.image.end, ctx)
             ctx.set_timer(StrayLogsTimer(), self.config.grace_ms)
             self.cleaner.start(ctx)
-        self.coordinators.adopted(partitions, ctx)
+        self.coordinator_logs.adopted(partitions, ctx)
         if partitions is None:
             partitions = sorted({*self.image.partitions, *self.replicas})
-        self._pending.add(partitions, self.image)
+        self._pending_roles.add(partitions, self.image)
         if self.lifecycle.fenced and self.image.may_lead(self.me):
             # Just unfenced: renew the lease at once, since the controller may soon make this broker a leader.
             self.lifecycle.heartbeat(self.image.end, ctx)
         self.lifecycle.on_metadata(self.image.end, self.image.controller_epoch, ctx)
-        self.lookup.adopted(ctx)
+        self.coordinator_lookup.adopted(ctx)
         self._apply_pending_roles(ctx)
         self._serve_waiting(None, ctx)
 
     def _apply_pending_roles(self, ctx: Context) -> None:
         """Take over some of the waiting roles, and continue later. Other messages are handled in between."""
-        partitions = self._pending.drain()
+        partitions = self._pending_roles.drain()
         for partition in partitions:
             self._take_role(partition, ctx)
-        if self._pending:
+        if self._pending_roles:
             ctx.set_timer(RolesTimer(), 1)  # not 0, which would fire before other messages are handled
-        self.followers.sessions.flush_replies(ctx)  # followers hear of a new role without delay
+        self.follower_fetches.sessions.flush_replies(ctx)  # followers hear of a new role without delay
         self._flush_replies(ctx)
         self.fetchers.poll(self.broker_epoch, ctx)
-        self.in_sync.consider(partitions, ctx)
+        self.isr_maintenance.consider(partitions, ctx)
 
     def _take_role(self, partition: Partition, ctx: Context) -> None:
         """Apply the metadata of one partition. If this fails, the partition is taken offline on this broker."""
@@ -493,44 +520,44 @@ class Broker(Actor):
         """Handle an exception in code for one partition: its replica must not be used any more."""
         replica = self.replicas.get(partition)
         if isinstance(error, CorruptLog) and replica is not None:
-            self.damage.mark_corrupt(replica, str(error), ctx)
+            self.corrupt_logs.mark_corrupt(replica, str(error), ctx)
         else:
-            self.offline.take(partition, error, ctx)
+            self.offline_replicas.take(partition, error, ctx)
 
     def _abandon(self, replica: Replica, ctx: Context) -> None:
         """Fail the waiting writes of a replica that is going offline, and end its role."""
-        self.writes.acks.fail(replica.partition, ErrorCode.KAFKA_STORAGE_ERROR)
+        self.writes.purgatory.fail(replica.partition, ErrorCode.KAFKA_STORAGE_ERROR)
         self._leave_role(replica, ctx)
 
     def _role_changed(self, partition: Partition) -> None:
         """Let `flush_replies` answer all requests that wait for this partition."""
-        self.followers.sessions.appended(partition)
+        self.follower_fetches.sessions.appended(partition)
         self.reads.committed(partition)
 
     def _reconcile(self, partition: Partition, ctx: Context) -> None:
-        if self.stopping.closed:
+        if self.controlled_shutdown.closed:
             return
         state = self.image.partitions.get(partition)
         if state is None or self.me not in state.replicas:
-            self.offline.forget(partition)
+            self.offline_replicas.forget(partition)
             replica = self.replicas.get(partition)
             if replica is not None:
                 self._leave_role(replica, ctx)
                 self._role_changed(partition)
-                self.logs.delete(partition, ctx)
+                self.replica_manager.delete(partition, ctx)
             return
-        self.offline.report(partition, ctx)
-        if partition in self.offline:
+        self.offline_replicas.report(partition, ctx)
+        if partition in self.offline_replicas:
             return
-        replica = self.logs.ensure(state, self.image, ctx)
+        replica = self.replica_manager.ensure(state, self.image, ctx)
         self._unsynced[partition] = None  # what an earlier process wrote may only be in the page cache
         replica.log.date_segments(ctx.now)
         if replica.damaged:
-            if self.damage.is_still_counted(replica, state):
-                self.damage.report(replica, ctx)
+            if self.corrupt_logs.is_still_counted(replica, state):
+                self.corrupt_logs.report(replica, ctx)
                 return
             self._leave_role(replica, ctx)
-            replica = self.damage.replace(replica, ctx)
+            replica = self.corrupt_logs.replace(replica, ctx)
         if state.leader_epoch < replica.leader_epoch:
             return
         if state.leader_epoch == replica.leader_epoch and replica.leader == state.leader:
@@ -549,7 +576,7 @@ class Broker(Actor):
                     cause="the controller chose it",
                 )
             )
-            self.coordinators.began(replica, ctx)
+            self.coordinator_logs.began(replica, ctx)
             self._advance(replica, ctx)
         elif state.leader >= 0:
             following = replica.follow(state, partial(self._lower, replica, ctx))
@@ -563,13 +590,13 @@ class Broker(Actor):
         if leading is None:
             return
         before = leading.min_insync
-        news = self.in_sync.committed(replica, self.image.partitions[replica.partition], ctx)
+        news = self.isr_maintenance.committed(replica, self.image.partitions[replica.partition], ctx)
         if not news and leading.min_insync != before:  # the topic's min.insync.replicas was changed
             self._advance(replica, ctx)
 
     def _isr_changed(self, replica: Replica, leading: PartitionLeaderRole, ctx: Context) -> None:
         if not leading.enough:
-            self.writes.acks.fail(replica.partition, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+            self.writes.purgatory.fail(replica.partition, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
         self._advance(replica, ctx)
 
     def _leave_role(self, replica: Replica, ctx: Context) -> None:
@@ -577,11 +604,11 @@ class Broker(Actor):
         partition = replica.partition
         state = self.image.partitions.get(partition)
         if replica.leading is not None:
-            self.coordinators.ended(partition, ctx)
-            self.proposals.settle(partition)
+            self.coordinator_logs.ended(partition, ctx)
+            self.isr_proposals.settle(partition)
             leader, epoch = (-1, -1) if state is None else (state.leader, state.leader_epoch)
-            self.writes.acks.fail(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, leader, epoch)
-            self.deletion.refuse(partition, ctx)
+            self.writes.purgatory.fail(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, leader, epoch)
+            self.record_deletion.refuse(partition, ctx)
         elif replica.following is not None:
             self.fetchers.leave(replica.leader, partition)
 
@@ -589,9 +616,9 @@ class Broker(Actor):
 
     def _apply_roles_of(self, request: Request | DeleteRecords, ctx: Context) -> None:
         """Apply waiting role changes for the partitions in a request, before the request is handled."""
-        if not self._pending:
+        if not self._pending_roles:
             return
-        waited = [partition for partition, _ in asked_for(request) if self._pending.settle(partition)]
+        waited = [partition for partition, _ in asked_for(request) if self._pending_roles.settle(partition)]
         for partition in waited:
             self._take_role(partition, ctx)
         if waited:
@@ -610,7 +637,7 @@ class Broker(Actor):
                 self.reads.find_epoch_ends(sender, request, ctx)
 
     def _serve_waiting(self, number: int | None, ctx: Context) -> None:
-        for sender, request in self._ahead.drain(number, ctx):
+        for sender, request in self._awaiting_metadata.drain(number, ctx):
             self._serve(sender, request, ctx)
 
     def _appended(self, replica: Replica, ctx: Context) -> None:
@@ -621,7 +648,7 @@ class Broker(Actor):
             if (replica.log.lazy and len(leading.isr) == 1) or leading.held:
                 # Otherwise only a flush or a follower's progress can move the high watermark.
                 self._advance(replica, ctx)
-        self.followers.sessions.appended(replica.partition)
+        self.follower_fetches.sessions.appended(replica.partition)
         try:
             self.retention.appended(replica, ctx)
         except PARTITION_ERRORS as error:
@@ -634,7 +661,7 @@ class Broker(Actor):
     def _start_moved(self, replica: Replica, ctx: Context) -> None:
         """The log start of a leader has moved: it must be flushed and sent to the followers."""
         self._unsynced[replica.partition] = None
-        self.followers.sessions.hw_moved(replica.partition, ctx)
+        self.follower_fetches.sessions.hw_moved(replica.partition, ctx)
 
     def _advance(self, replica: Replica, ctx: Context) -> None:
         """Compute the high watermark again, and answer the requests that waited for it."""
@@ -646,38 +673,38 @@ class Broker(Actor):
             hw = leading.high_watermark(before)
             if hw > before:
                 replica.hw = hw
-                self.followers.sessions.hw_moved(partition, ctx)
+                self.follower_fetches.sessions.hw_moved(partition, ctx)
                 self.reads.committed(partition)
-            self.coordinators.committed(replica, ctx)
-            self.deletion.progressed(replica, ctx)
+            self.coordinator_logs.committed(replica, ctx)
+            self.record_deletion.progressed(replica, ctx)
             leading.held = not (leading.enough and self.lifecycle.holds_lease(ctx.now))
             if not leading.held:
-                self.writes.acks.complete(partition, hw, leading.epoch, replica.log.chain.start)
+                self.writes.purgatory.complete(partition, hw, leading.epoch, replica.log.chain.start)
         except PARTITION_ERRORS as error:
             self._failed(partition, error, ctx)
 
     def _lower(self, replica: Replica, ctx: Context, offset: int) -> Generation | None:
-        return self.logs.lower(replica, offset, ctx.disk)
+        return self.replica_manager.lower(replica, offset, ctx.disk)
 
     # --- Periodic work ---
 
     def _housekeeping(self, ctx: Context) -> None:
         ctx.set_timer(HousekeepingTimer(), HOUSEKEEPING_MS)
-        if not self.stopping.closed:
-            self.logs.checkpoint_some(ctx.disk)
-            self._unsynced.update(dict.fromkeys(self.logs.flush_lazy(ctx)))
+        if not self.controlled_shutdown.closed:
+            self.replica_manager.checkpoint_some(ctx.disk)
+            self._unsynced.update(dict.fromkeys(self.replica_manager.flush_lazy(ctx)))
         for replica in self._reviews.next()[0]:
             if replica.damaged:
                 if replica.partition in self.image.partitions and self._serving:
                     self._take_role(replica.partition, ctx)
             elif replica.leading is not None:
-                self.in_sync.review(replica, replica.leading, self.config.replica_lag_ms, ctx)
-        self.in_sync.propose(ctx)
-        self.expiration.tick(ctx)
-        if not self.stopping.closed:
+                self.isr_maintenance.review(replica, replica.leading, self.config.replica_lag_ms, ctx)
+        self.isr_maintenance.propose(ctx)
+        self.producer_expiration.tick(ctx)
+        if not self.controlled_shutdown.closed:
             self.retention.tick(ctx)
-            self.offline.tick(ctx)
-        self.space.tick(ctx)
+            self.offline_replicas.tick(ctx)
+        self.disk_space.tick(ctx)
 
 
 def _synced(replica: Replica, generation: Generation) -> tuple[bool, bool]:

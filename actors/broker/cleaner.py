@@ -72,15 +72,15 @@ class Cleaner:
         self._me = me
         self._replicas = replicas
         self._metadata = metadata
-        self._touched = touched  # is called for replicas whose log waits for a flush
-        self._failed = failed
+        self._on_unflushed = touched  # is called for replicas whose log waits for a flush
+        self._on_failure = failed
         self._slice_bytes = slice_bytes
         self._replica: Replica | None = None  # the replica that is being cleaned
         self._cleaning: LogCompaction | None = None
-        self._began = Millis(0)  # when the running job was started
+        self._job_started_at = Millis(0)  # when the running job was started
         self.serving = False  # whether this broker has worked for clients since the previous slice
-        self._after = 0  # the position of the next partition in the round
-        self._resting: dict[Partition, Millis] = {}  # partitions to skip until this time, after a failure
+        self._next_position = 0  # the position of the next partition in the round
+        self._backoff_until: dict[Partition, Millis] = {}  # partitions to skip until this time, after a failure
 
     @property
     def busy(self) -> bool:
@@ -102,10 +102,10 @@ class Cleaner:
         if self._cleaning is None and may_begin:
             self._look(ctx)
         try:
-            self._go_on(ctx)
+            self._proceed(ctx)
         except PARTITION_ERRORS as error:
             assert self._replica is not None, "only a log that is being cleaned can fail"
-            self._failed(self._replica.partition, error, ctx)
+            self._on_failure(self._replica.partition, error, ctx)
             ctx.set_timer(CleanerTimer(), LOOK_MS)
 
     def on_job(self, done: JobDone, ctx: Context) -> bool:
@@ -115,13 +115,15 @@ class Cleaner:
         cleaning, replica = self._cleaning, self._replica
         if cleaning is None or replica is None:
             return True
-        assert isinstance(done.result, Replayed | Mapped | Cleaned | None), "what slices find"
+        assert isinstance(done.result, Replayed | Mapped | Cleaned | None), (
+            "a compaction job returns one of these results"
+        )
         try:
             cleaning.on_result(done.job, done.result, done.error)
         except PARTITION_ERRORS as error:
-            self._failed(replica.partition, error, ctx)  # the next timer drops this cleaning
-        self._touched(replica)
-        rest = REST_SHARE * (ctx.now - self._began) if self.serving else 0
+            self._on_failure(replica.partition, error, ctx)  # the next timer drops this cleaning
+        self._on_unflushed(replica)
+        rest = REST_SHARE * (ctx.now - self._job_started_at) if self.serving else 0
         self.serving = False
         ctx.set_timer(CleanerTimer(), max(REST_MIN_MS, rest))
         return True
@@ -133,14 +135,14 @@ class Cleaner:
         try:
             moves = self._cleaning.synced()
         except PARTITION_ERRORS as error:
-            self._failed(self._replica.partition, error, ctx)
+            self._on_failure(self._replica.partition, error, ctx)
             moves = True
         if moves:
             ctx.set_timer(CleanerTimer(), REST_MIN_MS)
 
     # --- Cleaning ---
 
-    def _go_on(self, ctx: Context) -> None:
+    def _proceed(self, ctx: Context) -> None:
         cleaning, replica = self._cleaning, self._replica
         if cleaning is None or replica is None:
             ctx.set_timer(CleanerTimer(), LOOK_MS)
@@ -157,10 +159,10 @@ class Cleaner:
             return
         job: CleaningJob | None = cleaning.job()
         if job is not None:
-            self._began = ctx.now
+            self._job_started_at = ctx.now
             ctx.submit(job)
         elif cleaning.stage is CompactionStage.SWAPPING:
-            self._touched(replica)
+            self._on_unflushed(replica)
 
     def _over(self, cleaning: LogCompaction, replica: Replica, ctx: Context) -> None:
         self._cleaning = self._replica = None  # the code below does not use the replica's files
@@ -180,24 +182,24 @@ class Cleaner:
                 )
             )
             return
-        self._resting[replica.partition] = Millis(ctx.now + RETRY_MS)
-        if cleaning.damage:
-            self._failed(replica.partition, CorruptLog(cleaning.plan.limit, cleaning.damage), ctx)
+        self._backoff_until[replica.partition] = Millis(ctx.now + RETRY_MS)
+        if cleaning.corruption:
+            self._on_failure(replica.partition, CorruptLog(cleaning.plan.limit, cleaning.corruption), ctx)
         else:
-            ctx.emit(events.CompactionFailed(broker=self._me, partition=name, cause=cleaning.why))
+            ctx.emit(events.CompactionFailed(broker=self._me, partition=name, cause=cleaning.failure))
 
     # --- Choosing ---
 
     def _look(self, ctx: Context) -> None:
         partitions = sorted(self._replicas)
-        first = self._after if self._after < len(partitions) else 0
-        self._after = first + PARTITIONS_PER_LOOK
+        first = self._next_position if self._next_position < len(partitions) else 0
+        self._next_position = first + PARTITIONS_PER_LOOK
         choices = []
-        for partition in partitions[first : self._after]:
+        for partition in partitions[first : self._next_position]:
             try:
                 choice = self._choice(self._replicas[partition], ctx)
             except PARTITION_ERRORS as error:
-                self._failed(partition, error, ctx)
+                self._on_failure(partition, error, ctx)
                 continue
             if choice is not None:
                 choices.append(choice)
@@ -227,9 +229,9 @@ class Cleaner:
         state = image.partitions.get(partition)
         if replica.damaged or not log.segments or log.swapping or state is None or self._me not in state.isr:
             return None
-        if self._resting.get(partition, Millis(0)) > ctx.now:
+        if self._backoff_until.get(partition, Millis(0)) > ctx.now:
             return None
-        self._resting.pop(partition, None)
+        self._backoff_until.pop(partition, None)
         configs = image.configs(partition.topic)
         if not configs.compacts:
             return None
@@ -237,7 +239,7 @@ class Cleaner:
         active = log.segments[-1]
         if active.size and ctx.wall - active.first_timestamp > max_lag_ms:
             log.roll()
-            self._touched(replica)
+            self._on_unflushed(replica)
         limit = cleanable_to(log, replica.hw, ctx.wall, ctx.time.real_ms(configs.min_compaction_lag_ms, ctx.now))
         clean = dirty = 0
         oldest: int | None = None

@@ -37,13 +37,17 @@ class ControlledShutdown:
     """The controlled shutdown of one broker."""
 
     def __init__(self, lifecycle: BrokerLifecycle, logs: Replicas, failed: PartitionFailed, patience_ms: int) -> None:
-        self.inherited = -1  # the broker epoch in the clean-shutdown file at the start; -1: there was no file
+        self.previous_broker_epoch = (
+            -1
+        )  # the broker epoch in the clean-shutdown file at the start; -1: there was no file
         self._lifecycle = lifecycle
-        self._logs = logs
-        self._failed = failed
+        self._replicas = logs
+        self._on_failure = failed
         self._patience_ms = patience_ms
         self._closed: Generation | None = None  # when everything in the logs is durable; None: they are in use
-        self._written: Generation | None = None  # when the clean-shutdown file is durable; None: not written yet
+        self._marker_generation: Generation | None = (
+            None  # when the clean-shutdown file is durable; None: not written yet
+        )
 
     @property
     def closed(self) -> bool:
@@ -71,7 +75,7 @@ class ControlledShutdown:
             return
         self._each(lambda log: log.close_clean(), ctx)
         self._closed = ctx.disk.flush_lazy()  # includes offline replicas: the marker covers all logs
-        for replica in self._logs.open.values():
+        for replica in self._replicas.open.values():
             replica.log.flushed_with(self._closed)
         self.synced(ctx.disk.synced, ctx)
 
@@ -79,9 +83,9 @@ class ControlledShutdown:
         """Handle a completed flush: write the clean-shutdown file, or end the process when it is durable."""
         if self._closed is None or generation < self._closed:
             return
-        if self._written is None:
-            self._written = self._write_marker(generation, ctx)
-        if generation >= self._written:
+        if self._marker_generation is None:
+            self._marker_generation = self._write_marker(generation, ctx)
+        if generation >= self._marker_generation:
             ctx.stop(COMPLETE)
 
     def _write_marker(self, generation: Generation, ctx: Context) -> Generation:
@@ -89,17 +93,17 @@ class ControlledShutdown:
         epoch = self._lifecycle.broker_epoch
         if epoch >= 0:
             self._each(lambda log: log.synced(generation), ctx)
-            self._logs.checkpoint(ctx.disk)
-        elif self.inherited >= 0:
-            epoch = self.inherited
+            self._replicas.checkpoint(ctx.disk)
+        elif self.previous_broker_epoch >= 0:
+            epoch = self.previous_broker_epoch
         else:
             return ctx.disk.synced
         return write_clean_shutdown(ctx.disk, CleanShutdown(epoch))
 
     def _each(self, action: Callable[[Log], object], ctx: Context) -> None:
         """Apply an action to every open log. If it fails for one, this replica goes offline and the others continue."""
-        for partition in sorted(self._logs.open):
+        for partition in sorted(self._replicas.open):
             try:
-                action(self._logs.open[partition].log)
+                action(self._replicas.open[partition].log)
             except PARTITION_ERRORS as error:
-                self._failed(partition, error, ctx)
+                self._on_failure(partition, error, ctx)

@@ -48,10 +48,10 @@ class CoordinatorLogs:
         failed: PartitionFailed,
         actors: Sequence[str],
     ) -> None:
-        self._served = served
+        self._served_partitions = served
         self._metadata = metadata
-        self._appended = appended
-        self._failed = failed
+        self._on_append = appended
+        self._on_failure = failed
         self._actors = tuple(actors)  # the names of the coordinator actors in this node
         # By partition: the coordinator, the leader epoch, and the last reported high watermark.
         self._terms: dict[Partition, tuple[str, int, int]] = {}
@@ -129,12 +129,12 @@ class CoordinatorLogs:
 
     def append(self, sender: Address, request: AppendRecords, ctx: Context) -> None:
         """Append a coordinator's records, and answer at once."""
-        replica = self._served.find(request.partition, request.leader_epoch, ctx)
+        replica = self._served_partitions.find(request.partition, request.leader_epoch, ctx)
         if not isinstance(replica, Replica):
             self._refuse(sender, request, replica, "this broker does not lead it any more", ctx)
             return
         leading = replica.leading
-        assert leading is not None, "only leaders are found"
+        assert leading is not None, "a served partition has a leader role"
         if not leading.enough:
             reason = f"{len(leading.isr)} replicas are in sync, {leading.min_insync} are needed"
             self._refuse(sender, request, ErrorCode.NOT_ENOUGH_REPLICAS, reason, ctx)
@@ -151,13 +151,13 @@ class CoordinatorLogs:
             return
         except PARTITION_ERRORS as error:
             self._refuse(sender, request, ErrorCode.KAFKA_STORAGE_ERROR, str(error), ctx)
-            self._failed(request.partition, error, ctx)
+            self._on_failure(request.partition, error, ctx)
             return
         answer = RecordsAppended(
             request.id, request.partition, request.leader_epoch, ErrorCode.NONE, done.base_offset, done.last_offset + 1
         )
         ctx.send(sender, answer)  # before the high watermark can pass the records
-        self._appended(replica, ctx)
+        self._on_append(replica, ctx)
 
     def _refuse(self, to: Address, request: AppendRecords, error: ErrorCode, reason: str, ctx: Context) -> None:
         ctx.send(to, RecordsAppended(request.id, request.partition, request.leader_epoch, error, reason=reason))

@@ -64,9 +64,9 @@ class CoordinatorLookup:
         self._lifecycle = lifecycle
         self._metadata = metadata
         self._waiting: dict[int, _Waiting] = {}
-        self._asking: dict[str, int] = {}  # by topic: the id of the newest request to create it
-        self._number = 0
-        self._turn = 0
+        self._create_request_ids: dict[str, int] = {}  # by topic: the id of the newest request to create it
+        self._last_id = 0
+        self._controller_index = 0
 
     def find(self, sender: Address, request: FindCoordinator, ctx: Context) -> None:
         """Answer a `FindCoordinator` request at once, or when the topic for the coordinator's state exists."""
@@ -74,28 +74,28 @@ class CoordinatorLookup:
         if self._metadata.image.topic(topic) is not None or len(self._waiting) >= MAX_WAITING:
             ctx.send(sender, self._answer(request))
             return
-        self._number += 1
-        self._waiting[self._number] = _Waiting(sender, request)
-        ctx.set_timer(LookupTimer(self._number), MAX_WAIT_MS)
-        if topic not in self._asking:
+        self._last_id += 1
+        self._waiting[self._last_id] = _Waiting(sender, request)
+        ctx.set_timer(LookupTimer(self._last_id), MAX_WAIT_MS)
+        if topic not in self._create_request_ids:
             self._ask(topic, ctx)
 
     def adopted(self, ctx: Context) -> None:
         """The metadata has changed: answer the waiting requests if their topic exists now."""
-        if not self._asking:
+        if not self._create_request_ids:
             return
-        for topic in [topic for topic in self._asking if self._metadata.image.topic(topic) is not None]:
-            del self._asking[topic]
+        for topic in [topic for topic in self._create_request_ids if self._metadata.image.topic(topic) is not None]:
+            del self._create_request_ids[topic]
             ctx.cancel_timer(InternalTopicTimer(topic))
         for number, waiting in list(self._waiting.items()):
-            if TOPIC_OF[waiting.request.kind] not in self._asking:
+            if TOPIC_OF[waiting.request.kind] not in self._create_request_ids:
                 self._release(number, ctx)
 
     def created(self, answer: InternalTopicCreated, ctx: Context) -> None:
         """Handle the controller's answer. Only the metadata shows that the topic exists. If another controller is
         active, ask that one at once.
         """
-        for topic, asked in self._asking.items():
+        for topic, asked in self._create_request_ids.items():
             if asked != answer.id or answer.error is not ErrorCode.NOT_CONTROLLER:
                 continue
             if answer.leader in self._controllers and answer.leader != self._lifecycle.active:
@@ -109,7 +109,7 @@ class CoordinatorLookup:
             case LookupTimer(number):
                 self._release(number, ctx)
             case InternalTopicTimer(name):
-                if name in self._asking:
+                if name in self._create_request_ids:
                     self._ask(name, ctx)
 
     def _release(self, number: int, ctx: Context) -> None:
@@ -122,11 +122,11 @@ class CoordinatorLookup:
         order = sorted(self._controllers)
         active = self._lifecycle.active
         if active not in self._controllers:
-            active = order[self._turn % len(order)]
-            self._turn += 1
-        self._number += 1
-        self._asking[topic] = self._number
-        request = CreateInternalTopic(self._number, self._broker, self._lifecycle.broker_epoch, topic)
+            active = order[self._controller_index % len(order)]
+            self._controller_index += 1
+        self._last_id += 1
+        self._create_request_ids[topic] = self._last_id
+        request = CreateInternalTopic(self._last_id, self._broker, self._lifecycle.broker_epoch, topic)
         ctx.send(address(self._controllers[active], "controller"), request)
         ctx.set_timer(InternalTopicTimer(topic), RETRY_MS)
 

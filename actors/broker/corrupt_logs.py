@@ -43,7 +43,7 @@ class CorruptLogs:
     ) -> None:
         self._broker = broker
         self._controllers = controllers
-        self._logs = logs
+        self._replicas = logs
         self._lifecycle = lifecycle
         self._metadata = metadata
         self._acks = acks
@@ -75,10 +75,10 @@ class CorruptLogs:
     def replace(self, replica: Replica, ctx: Context) -> Replica:
         """Set the damaged log aside, and start a new one."""
         image = self._metadata.image
-        name = self._logs.quarantine(replica.partition, ctx)
+        name = self._replicas.quarantine(replica.partition, ctx)
         ctx.emit(
             events.LogQuarantined(
                 broker=self._broker, partition=image.name(replica.partition), directory=name, cause=replica.damaged
             )
         )
-        return self._logs.ensure(image.partitions[replica.partition], image, ctx)
+        return self._replicas.ensure(image.partitions[replica.partition], image, ctx)

@@ -60,35 +60,35 @@ class RecordDeletion:
         failed: PartitionFailed,
     ) -> None:
         self._me = me
-        self._served = served
+        self._served_partitions = served
         self._metadata = metadata
-        self._moved = moved
-        self._failed = failed
+        self._on_log_start_moved = moved
+        self._on_failure = failed
         self._waiting: dict[int, _Waiting] = {}
-        self._of: dict[Partition, dict[int, None]] = {}
-        self._number = 0
+        self._waiting_by_partition: dict[Partition, dict[int, None]] = {}
+        self._last_id = 0
 
     def delete(self, sender: Address, request: DeleteRecords, ctx: Context) -> None:
         """Move the log starts, and answer errors at once. Successful deletions wait for the replicas."""
         refused: list[DeletedPartition] = []
         for wanted in request.partitions:
-            replica = self._served.find(wanted.partition, wanted.leader_epoch, ctx)
+            replica = self._served_partitions.find(wanted.partition, wanted.leader_epoch, ctx)
             if not isinstance(replica, Replica):
-                leader, epoch = self._served.where(wanted.partition)
+                leader, epoch = self._served_partitions.where(wanted.partition)
                 refused.append(DeletedPartition(wanted.partition, replica, leader=leader, leader_epoch=epoch))
                 continue
             try:
                 offset = self._delete(replica, wanted, ctx)
             except PARTITION_ERRORS as error:
-                self._failed(wanted.partition, error, ctx)
+                self._on_failure(wanted.partition, error, ctx)
                 offset = DeletedPartition(wanted.partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error))
             if isinstance(offset, DeletedPartition):
                 refused.append(offset)
                 continue
-            self._number += 1
-            self._waiting[self._number] = _Waiting(sender, request.id, wanted.partition, offset)
-            self._of.setdefault(wanted.partition, {})[self._number] = None
-            ctx.set_timer(DeletionTimer(self._number), max(1, request.timeout_ms))
+            self._last_id += 1
+            self._waiting[self._last_id] = _Waiting(sender, request.id, wanted.partition, offset)
+            self._waiting_by_partition.setdefault(wanted.partition, {})[self._last_id] = None
+            ctx.set_timer(DeletionTimer(self._last_id), max(1, request.timeout_ms))
             if offset <= self._durable_everywhere(replica):
                 self.progressed(replica, ctx)
         if refused:
@@ -96,7 +96,7 @@ class RecordDeletion:
 
     def progressed(self, replica: Replica, ctx: Context) -> None:
         """A log start may have become durable, here or on a follower: answer the deletions that waited for it."""
-        waiting = self._of.get(replica.partition)
+        waiting = self._waiting_by_partition.get(replica.partition)
         if waiting is None or replica.leading is None:
             return
         everywhere = self._durable_everywhere(replica)
@@ -106,8 +106,8 @@ class RecordDeletion:
 
     def refuse(self, partition: Partition, ctx: Context) -> None:
         """This broker does not lead the partition any more: answer its deletions with an error and the new leader."""
-        leader, epoch = self._served.where(partition)
-        for number in list(self._of.get(partition, ())):
+        leader, epoch = self._served_partitions.where(partition)
+        for number in list(self._waiting_by_partition.get(partition, ())):
             error = ErrorCode.NOT_LEADER_OR_FOLLOWER
             self._answer(number, DeletedPartition(partition, error, leader=leader, leader_epoch=epoch), ctx)
 
@@ -145,7 +145,7 @@ class RecordDeletion:
             trim(log, offset)
             cause = "a client asked for it"
             ctx.emit(events.LogStartMoved(broker=self._me, partition=name, start=offset, before=before, cause=cause))
-            self._moved(replica, ctx)
+            self._on_log_start_moved(replica, ctx)
         return offset
 
     def _durable_everywhere(self, replica: Replica) -> int:
@@ -160,9 +160,9 @@ class RecordDeletion:
 
     def _answer(self, number: int, answer: DeletedPartition, ctx: Context) -> None:
         waiting = self._waiting.pop(number)
-        numbers = self._of[waiting.partition]
+        numbers = self._waiting_by_partition[waiting.partition]
         del numbers[number]
         if not numbers:
-            del self._of[waiting.partition]
+            del self._waiting_by_partition[waiting.partition]
         ctx.cancel_timer(DeletionTimer(number))
         ctx.send(waiting.sender, RecordsDeleted(waiting.request, [answer]))

@@ -74,13 +74,13 @@ class BrokerLifecycle:
         # The flush generation at which the count of starts in the registration is durable.
         self._after: Generation | None = None
         self._request = 0
-        self._turn = 0
-        self._asked = -1  # the controller that was asked last
+        self._controller_index = 0
+        self._last_controller = -1  # the controller that was asked last
         self._sequence = 0
-        self._answered = 0  # the last heartbeat that an active controller has answered
-        self._sent: OrderedDict[int, Millis] = OrderedDict()
+        self._answered_sequence = 0  # the last heartbeat that an active controller has answered
+        self._heartbeats_sent_at: OrderedDict[int, Millis] = OrderedDict()
         self._metadata_end = -1  # in the last heartbeat
-        self._unchanged = False  # the metadata is the same as at the last two heartbeats
+        self._metadata_unchanged = False  # the metadata is the same as at the last two heartbeats
         self._idle = False  # the next heartbeat is postponed
         self._controller_epoch = -1  # at the last change of the metadata
 
@@ -134,9 +134,9 @@ class BrokerLifecycle:
     def _ask(self, ctx: Context) -> None:
         assert self._register is not None
         order = sorted(self.controllers)
-        target = self.active if self.active in self.controllers else order[self._turn % len(order)]
-        self._turn += 1
-        self._asked = target
+        target = self.active if self.active in self.controllers else order[self._controller_index % len(order)]
+        self._controller_index += 1
+        self._last_controller = target
         self.active = -1
         ctx.send(address(self.controllers[target], "controller"), self._register, after=self._after)
         ctx.set_timer(RegisterTimer(), 100 + len(self._register.recovered) // LOGS_PER_MS + ctx.random.randint(0, 50))
@@ -153,7 +153,7 @@ class BrokerLifecycle:
             self.heartbeat(0, ctx)
             return True
         self.refused = answer.reason
-        asked, self._asked = self._asked, -1
+        asked, self._last_controller = self._last_controller, -1
         known = answer.leader in self.controllers and answer.leader != asked
         if answer.error is ErrorCode.NOT_CONTROLLER and known:
             self.active = answer.leader
@@ -162,13 +162,13 @@ class BrokerLifecycle:
 
     def on_register_timer(self, ctx: Context) -> None:
         """The registration was not answered, or by the wrong controller: ask the next one."""
-        self._asked = -1
+        self._last_controller = -1
         if self.state == "registering":
             self._ask(ctx)
 
     def on_active_controller(self, active: int, ctx: Context) -> None:
         """A broadcast has named the active controller: register there at once."""
-        if self.state == "registering" and active in self.controllers and active != self._asked:
+        if self.state == "registering" and active in self.controllers and active != self._last_controller:
             self.active = active
             self._ask(ctx)
 
@@ -178,12 +178,12 @@ class BrokerLifecycle:
         """Send a heartbeat to all controllers."""
         if self.state not in ("running", "stopping"):
             return
-        self._unchanged, self._metadata_end = metadata_end == self._metadata_end, metadata_end
+        self._metadata_unchanged, self._metadata_end = metadata_end == self._metadata_end, metadata_end
         self._idle = False
         self._sequence += 1
-        self._sent[self._sequence] = ctx.now
-        while len(self._sent) > 64:
-            self._sent.popitem(last=False)
+        self._heartbeats_sent_at[self._sequence] = ctx.now
+        while len(self._heartbeats_sent_at) > 64:
+            self._heartbeats_sent_at.popitem(last=False)
         beat = BrokerHeartbeat(
             self._sequence,
             self.broker,
@@ -191,7 +191,7 @@ class BrokerLifecycle:
             ctx.incarnation,
             metadata_end,
             self.state == "stopping",
-            self._answered,
+            self._answered_sequence,
         )
         for _, endpoint in sorted(self.controllers.items()):
             ctx.send(address(endpoint, "controller"), beat)
@@ -202,7 +202,7 @@ class BrokerLifecycle:
         Also send one to a new active controller, because the election has used up a part of the lease.
         """
         elected, self._controller_epoch = controller_epoch != self._controller_epoch, controller_epoch
-        self._unchanged = False
+        self._metadata_unchanged = False
         if (self._idle or elected) and metadata_end != self._metadata_end:
             self.heartbeat(metadata_end, ctx)
 
@@ -213,17 +213,17 @@ class BrokerLifecycle:
         A controller that was replaced without knowing it has an older epoch than the newest known one; its answer is
         ignored.
         """
-        sent = self._sent.get(reply.sequence)
+        sent = self._heartbeats_sent_at.get(reply.sequence)
         if sent is None or reply.error is not ErrorCode.NONE or 0 <= reply.controller_epoch < newest_epoch:
             return
-        self._answered = max(self._answered, reply.sequence)
+        self._answered_sequence = max(self._answered_sequence, reply.sequence)
         self.active = reply.leader
         self.fenced = reply.fenced
         if not reply.fenced:
             self.lease_until = max(self.lease_until, Millis(sent + self.lease_ms))
         self.may_stop = reply.may_stop
         prompt = reply.sequence == self._sequence and ctx.now - sent <= PROMPT_MS
-        if prompt and self._unchanged and not self.fenced and self.state == "running":
+        if prompt and self._metadata_unchanged and not self.fenced and self.state == "running":
             self._postpone(ctx)
 
     def _postpone(self, ctx: Context) -> None:

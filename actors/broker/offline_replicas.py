@@ -56,7 +56,7 @@ class OfflineReplicas:
     ) -> None:
         self._broker = broker
         self._controllers = controllers
-        self._logs = logs
+        self._replicas = logs
         self._lifecycle = lifecycle
         self._metadata = metadata
         self._leave = leave
@@ -80,7 +80,7 @@ class OfflineReplicas:
         if partition in self._offline:
             return
         image = self._metadata.image
-        replica = self._logs.close(partition, image, ctx.disk)
+        replica = self._replicas.close(partition, image, ctx.disk)
         cause, details = _described(error)
         state = image.partitions.get(partition)
         if state is not None and self._broker in state.replicas:  # otherwise its files were to be deleted anyway
@@ -120,13 +120,15 @@ class OfflineReplicas:
         for partition, offline in self._offline.items():
             self.report(partition, ctx)
             if room and offline.passes and offline.written <= ctx.disk.synced:
-                self._logs.read_again(partition, self._metadata.image, ctx)
+                self._replicas.read_again(partition, self._metadata.image, ctx)
 
     def reopened(self, ctx: Context) -> list[Partition]:
         """Return the partitions whose logs were read again and are intact, so that they may be opened."""
         back = []
         for partition, offline in list(self._offline.items()):
-            damage = self._logs.recovered_again(partition, self._metadata.image, ctx.disk) if offline.passes else None
+            damage = (
+                self._replicas.recovered_again(partition, self._metadata.image, ctx.disk) if offline.passes else None
+            )
             if damage:
                 self._offline[partition] = _Offline(damage, False, offline.written)
             elif damage is not None:

@@ -39,15 +39,15 @@ class PendingRoles:
 
     def __init__(self, me: int, at_once: int) -> None:
         self._me = me
-        self._at_once = at_once
-        self._gone: dict[Partition, None] = {}
-        self._own: dict[Partition, None] = {}  # of internal topics
-        self._led: dict[Partition, None] = {}
-        self._rest: dict[Partition, None] = {}
-        self._turns = (self._gone, self._own, self._led, self._rest)
+        self._roles_per_turn = at_once
+        self._removed: dict[Partition, None] = {}
+        self._internal: dict[Partition, None] = {}  # of internal topics
+        self._to_lead: dict[Partition, None] = {}
+        self._to_follow: dict[Partition, None] = {}
+        self._queues_by_priority = (self._removed, self._internal, self._to_lead, self._to_follow)
 
     def __bool__(self) -> bool:
-        return any(self._turns)
+        return any(self._queues_by_priority)
 
     def add(self, partitions: Iterable[Partition], image: MetadataImage) -> None:
         """Add partitions whose metadata has changed."""
@@ -55,17 +55,17 @@ class PendingRoles:
             self.settle(partition)
             state = image.partitions.get(partition)
             if state is None or self._me not in state.replicas:
-                self._gone[partition] = None
+                self._removed[partition] = None
             elif image.topics[partition.topic].name in INTERNAL_TOPICS:
-                self._own[partition] = None
+                self._internal[partition] = None
             elif state.leader == self._me:
-                self._led[partition] = None
+                self._to_lead[partition] = None
             else:
-                self._rest[partition] = None
+                self._to_follow[partition] = None
 
     def settle(self, partition: Partition) -> bool:
         """Remove a partition. Return False if it was not waiting."""
-        for waiting in self._turns:
+        for waiting in self._queues_by_priority:
             if partition in waiting:
                 del waiting[partition]
                 return True
@@ -74,8 +74,10 @@ class PendingRoles:
     def drain(self) -> list[Partition]:
         """Remove and return the next partitions whose roles are to be changed."""
         slice_: list[Partition] = []
-        for waiting in self._turns:
-            chosen = [partition for partition, _ in zip(waiting, range(self._at_once - len(slice_)), strict=False)]
+        for waiting in self._queues_by_priority:
+            chosen = [
+                partition for partition, _ in zip(waiting, range(self._roles_per_turn - len(slice_)), strict=False)
+            ]
             for partition in chosen:
                 del waiting[partition]
             slice_ += chosen

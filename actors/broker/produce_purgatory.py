@@ -35,7 +35,7 @@ class ProducePurgatory:
         self._acks: dict[Partition, deque[_DelayedProduce]] = {}
         self._count = 0
         # Completed acknowledgements by sender and request.
-        self.leaving: dict[tuple[Address, int], list[ProducedBatch]] = {}
+        self.ready_replies: dict[tuple[Address, int], list[ProducedBatch]] = {}
 
     def __len__(self) -> int:
         """The number of waiting acknowledgements."""
@@ -95,10 +95,10 @@ class ProducePurgatory:
 
     def flush_replies(self, ctx: Context) -> None:
         """Send the completed acknowledgements."""
-        leaving, self.leaving = self.leaving, {}
+        leaving, self.ready_replies = self.ready_replies, {}
         for (sender, request), batches in leaving.items():
             ctx.send(sender, Produced(request, batches))
 
     def _leave(self, ack: _DelayedProduce, batch: ProducedBatch) -> None:
         self._count -= 1
-        self.leaving.setdefault((ack.sender, ack.request), []).append(batch)
+        self.ready_replies.setdefault((ack.sender, ack.request), []).append(batch)

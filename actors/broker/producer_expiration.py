@@ -26,12 +26,12 @@ class ProducerExpiration:
         self._me = me
         self._replicas = replicas
         self._metadata = metadata
-        self._round = RoundRobin(replicas, PARTITIONS_PER_TICK)
+        self._round_robin = RoundRobin(replicas, PARTITIONS_PER_TICK)
 
     def tick(self, ctx: Context) -> None:
         """Check the next replicas. The broker calls this once a second."""
         expiration_ms = int(self._metadata.image.broker_config(PRODUCER_EXPIRATION, self._me))
-        for replica in self._round.next()[0]:
+        for replica in self._round_robin.next()[0]:
             replica.log.producers.expire(ctx.now, ctx.wall, expiration_ms)
 
     def time_skipped(self, ms: int, ctx: Context) -> None:

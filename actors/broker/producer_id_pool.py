@@ -28,8 +28,8 @@ class ProducerIdPool:
         self._end = 0
         self._waiting: deque[tuple[Address, int]] = deque()
         self._request = 0
-        self._asking = False
-        self._turn = 0
+        self._request_in_flight = False
+        self._controller_index = 0
 
     def give(self, sender: Address, request: GiveProducerId, active: int, broker_epoch: int, ctx: Context) -> None:
         """Answer with the next id, at once or when a new block has arrived."""
@@ -39,16 +39,16 @@ class ProducerIdPool:
             ctx.send(sender, ProducerIdGiven(request.id, ErrorCode.LEADER_NOT_AVAILABLE))
         else:
             self._waiting.append((sender, request.id))
-            if not self._asking:
+            if not self._request_in_flight:
                 self._ask(active, broker_epoch, ctx)
 
     def reserved(self, answer: ProducerIdsReserved, ctx: Context) -> None:
         """Take a new block, and answer the waiting producers. A late block is also valid, since no id is reserved
         twice. After an error, the timer asks again.
         """
-        if not self._asking or answer.error is not ErrorCode.NONE:
+        if not self._request_in_flight or answer.error is not ErrorCode.NONE:
             return
-        self._asking = False
+        self._request_in_flight = False
         ctx.cancel_timer(ProducerIdTimer())
         self._next, self._end = answer.first, answer.first + answer.count
         while self._waiting and self._next < self._end:
@@ -56,16 +56,16 @@ class ProducerIdPool:
 
     def on_timer(self, active: int, broker_epoch: int, ctx: Context) -> None:
         """Ask again if producers are still waiting."""
-        self._asking = False
+        self._request_in_flight = False
         if self._waiting:
             self._ask(active, broker_epoch, ctx)
 
     def _ask(self, active: int, broker_epoch: int, ctx: Context) -> None:
         order = sorted(self._controllers)
         if active not in self._controllers:
-            active = order[self._turn % len(order)]
-            self._turn += 1
-        self._asking = True
+            active = order[self._controller_index % len(order)]
+            self._controller_index += 1
+        self._request_in_flight = True
         self._request += 1
         message = ReserveProducerIds(self._request, self._broker, broker_epoch)
         ctx.send(address(self._controllers[active], "controller"), message)

@@ -1,4 +1,4 @@
-"""Answers read-only questions about the cluster and about this broker's logs.
+"""Answers read-only requests about the cluster and about this broker's logs.
 
 A broker that is still starting answers with an error, because its metadata may be older than what the client knows.
 """
@@ -29,11 +29,11 @@ from ..metadata.service import describe, leadership
 from ..replication.replica import Replica
 from .writes import room_for_records
 
-Question = FetchLeadership | Describe | DescribeConfigs | ListReassignments | DescribeLogs
+Query = FetchLeadership | Describe | DescribeConfigs | ListReassignments | DescribeLogs
 
 
 class BrokerQueries:
-    """Answers the questions to one broker. `controllers` maps ids to endpoints."""
+    """Answers the requests to one broker. `controllers` maps ids to endpoints."""
 
     def __init__(
         self,
@@ -51,27 +51,27 @@ class BrokerQueries:
         self._metadata = metadata
         self._replicas = replicas
 
-    def answer(self, sender: Address, question: Question, serving: bool, ctx: Context) -> None:
-        """Answer a question, or return an error if the broker does not serve yet."""
-        ctx.send(sender, self._known(question, ctx) if serving else _too_early(question))
+    def answer(self, sender: Address, query: Query, serving: bool, ctx: Context) -> None:
+        """Answer a request, or return an error if the broker does not serve yet."""
+        ctx.send(sender, self._known(query, ctx) if serving else _too_early(query))
 
-    def _known(self, question: Question, ctx: Context) -> Message:
+    def _known(self, query: Query, ctx: Context) -> Message:
         image = self._metadata.image
-        match question:
+        match query:
             case FetchLeadership():
-                return leadership(image, question, self._cluster_id, self._controllers, self._broadcasts)
+                return leadership(image, query, self._cluster_id, self._controllers, self._broadcasts)
             case Describe():
-                return describe(image, question, self._cluster_id)
+                return describe(image, query, self._cluster_id)
             case DescribeConfigs() | ListReassignments():
-                return answer_admin_query(image, question)
+                return answer_admin_query(image, query)
             case DescribeLogs():
-                return self._logs(question, ctx)
+                return self._logs(query, ctx)
 
-    def _logs(self, question: DescribeLogs, ctx: Context) -> LogsDescribed:
-        wanted = sorted(self._replicas) if question.partitions is None else question.partitions
+    def _logs(self, query: DescribeLogs, ctx: Context) -> LogsDescribed:
+        wanted = sorted(self._replicas) if query.partitions is None else query.partitions
         found = [self._replicas[partition] for partition in wanted if partition in self._replicas]
         logs = [_log(replica) for replica in found]
-        return LogsDescribed(question.id, ErrorCode.NONE, self._me, logs, room_for_records(ctx.disk))
+        return LogsDescribed(query.id, ErrorCode.NONE, self._me, logs, room_for_records(ctx.disk))
 
 
 def _log(replica: Replica) -> LogDescription:
@@ -88,16 +88,16 @@ def _log(replica: Replica) -> LogDescription:
     )
 
 
-def _too_early(question: Question) -> Message:
+def _too_early(query: Query) -> Message:
     error = ErrorCode.BROKER_NOT_AVAILABLE
-    match question:
+    match query:
         case FetchLeadership():
-            return Leadership(question.id, error)
+            return Leadership(query.id, error)
         case Describe():
-            return Described(question.id, error)
+            return Described(query.id, error)
         case DescribeConfigs():
-            return ConfigsDescribed(question.id, error)
+            return ConfigsDescribed(query.id, error)
         case ListReassignments():
-            return ReassignmentsListed(question.id, error)
+            return ReassignmentsListed(query.id, error)
         case DescribeLogs():
-            return LogsDescribed(question.id, error)
+            return LogsDescribed(query.id, error)

@@ -80,35 +80,35 @@ class Reads:
     """Handles the requests of all consumers of one broker."""
 
     def __init__(self, served: ServedPartitions, failed: PartitionFailed) -> None:
-        self._served = served
-        self._failed = failed
+        self._served_partitions = served
+        self._on_failure = failed
         self._delayed: OrderedDict[int, _DelayedRead] = OrderedDict()
-        self._waiting: dict[Partition, dict[int, None]] = {}
-        self.news: dict[int, None] = {}  # delayed reads for which records were committed
-        self._number = 0
+        self._delayed_by_partition: dict[Partition, dict[int, None]] = {}
+        self.ready: dict[int, None] = {}  # delayed reads for which records were committed
+        self._last_id = 0
 
     def consume(self, sender: Address, request: Consume, ctx: Context) -> None:
         """Answer a read at once, or delay it."""
         if not self._answer(sender, request, ctx, anyway=len(self._delayed) >= MAX_PARKED or request.max_wait_ms <= 0):
             if isinstance(request, ConsumePartly) and request.read_bytes > DELAYED_READ_BYTES:
                 request = msgspec.structs.replace(request, read_bytes=DELAYED_READ_BYTES)
-            self._number += 1
+            self._last_id += 1
             wait = min(request.max_wait_ms, MAX_WAIT_MS)
-            self._delayed[self._number] = _DelayedRead(sender, request, Millis(ctx.now + wait))
+            self._delayed[self._last_id] = _DelayedRead(sender, request, Millis(ctx.now + wait))
             for part in request.partitions:
-                self._waiting.setdefault(part.partition, {})[self._number] = None
-            ctx.set_timer(ReadTimer(self._number), wait)
+                self._delayed_by_partition.setdefault(part.partition, {})[self._last_id] = None
+            ctx.set_timer(ReadTimer(self._last_id), wait)
 
     def committed(self, partition: Partition) -> None:
         """Records of a partition were committed, or its role has changed. `flush_replies` then answers the waiting
         reads.
         """
-        if partition in self._waiting:
-            self.news.update(self._waiting[partition])
+        if partition in self._delayed_by_partition:
+            self.ready.update(self._delayed_by_partition[partition])
 
     def flush_replies(self, ctx: Context) -> None:
         """Answer the delayed reads that have enough records now."""
-        news, self.news = self.news, {}
+        news, self.ready = self.ready, {}
         for number in news:
             delayed = self._delayed.get(number)
             if delayed is not None and self._answer(delayed.sender, delayed.request, ctx):
@@ -125,11 +125,11 @@ class Reads:
         delayed = self._delayed.pop(number)
         ctx.cancel_timer(ReadTimer(number))
         for part in delayed.request.partitions:
-            waiting = self._waiting.get(part.partition)
+            waiting = self._delayed_by_partition.get(part.partition)
             if waiting is not None:
                 waiting.pop(number, None)
                 if not waiting:
-                    del self._waiting[part.partition]
+                    del self._delayed_by_partition[part.partition]
 
     def _answer(self, sender: Address, request: Consume, ctx: Context, *, anyway: bool = False) -> bool:
         parts = []
@@ -162,7 +162,7 @@ class Reads:
 
     def _has_more(self, wanted: ConsumePartition, given: int, ctx: Context) -> bool:
         """Whether a partition has committed records beyond the `given` bytes that were just read."""
-        replica = self._served.find(wanted.partition, wanted.leader_epoch, ctx)
+        replica = self._served_partitions.find(wanted.partition, wanted.leader_epoch, ctx)
         return isinstance(replica, Replica) and (replica.log.read_to if given else wanted.offset) < replica.hw
 
     def _read(
@@ -171,9 +171,9 @@ class Reads:
         """Read one partition. `at_once` limits the bytes that are read now; the client reads the others later. None:
         read all now.
         """
-        replica = self._served.find(wanted.partition, wanted.leader_epoch, ctx)
+        replica = self._served_partitions.find(wanted.partition, wanted.leader_epoch, ctx)
         if not isinstance(replica, Replica):
-            leader, epoch = self._served.where(wanted.partition)
+            leader, epoch = self._served_partitions.where(wanted.partition)
             return ConsumedPartition(wanted.partition, replica, leader=leader, leader_epoch=epoch)
         hw = replica.readable_hw
         limit = replica.hw
@@ -195,7 +195,7 @@ class Reads:
         except OffsetNotInLog:
             return self._part(replica, ErrorCode.OFFSET_OUT_OF_RANGE, hw)
         except PARTITION_ERRORS as error:
-            self._failed(wanted.partition, error, ctx)
+            self._on_failure(wanted.partition, error, ctx)
             return self._part(replica, ErrorCode.KAFKA_STORAGE_ERROR, hw)
         return self._part(replica, ErrorCode.NONE, hw, records)
 
@@ -217,7 +217,7 @@ class Reads:
                     while stored is not None and len(stored):
                         stored.read(PIECE_BYTES)
                 except PARTITION_ERRORS as error:
-                    self._failed(replica.partition, error, ctx)
+                    self._on_failure(replica.partition, error, ctx)
 
     # --- Offsets ---
 
@@ -226,9 +226,9 @@ class Reads:
         ctx.send(sender, OffsetsFound(request.id, [self._offset(query, ctx) for query in request.queries]))
 
     def _offset(self, query: OffsetQuery, ctx: Context) -> FoundOffset:
-        replica = self._served.find(query.partition, query.leader_epoch, ctx)
+        replica = self._served_partitions.find(query.partition, query.leader_epoch, ctx)
         if not isinstance(replica, Replica):
-            leader, epoch = self._served.where(query.partition)
+            leader, epoch = self._served_partitions.where(query.partition)
             return FoundOffset(query.partition, replica, leader=leader, leader_epoch=epoch)
         log = replica.log
         where = (replica.leader, replica.leader_epoch)
@@ -243,7 +243,7 @@ class Reads:
             newest = query.timestamp == NEWEST
             found = log.newest(limit=hw) if newest else log.offset_for_time(query.timestamp, limit=hw)
         except PARTITION_ERRORS as error:
-            self._failed(query.partition, error, ctx)
+            self._on_failure(query.partition, error, ctx)
             return FoundOffset(query.partition, ErrorCode.KAFKA_STORAGE_ERROR)
         offset, timestamp = (-1, -1) if found is None else found
         epoch = log.epochs.epoch_at(offset) if offset >= 0 else -1
@@ -254,7 +254,7 @@ class Reads:
         ctx.send(sender, EpochEndsFound(request.id, [self._epoch_end(query, ctx) for query in request.queries]))
 
     def _epoch_end(self, query: EpochQuery, ctx: Context) -> FoundEpochEnd:
-        replica = self._served.find(query.partition, query.leader_epoch, ctx)
+        replica = self._served_partitions.find(query.partition, query.leader_epoch, ctx)
         if not isinstance(replica, Replica):
             return FoundEpochEnd(query.partition, replica)
         epoch, end = replica.log.epochs.end_offset_for(query.epoch, replica.log.end)

@@ -99,21 +99,21 @@ class Collected(NamedTuple):
 
 
 class Replicas:
-    """All replicas of one broker. `found` has the logs that were read at the start and are not opened yet."""
+    """All replicas of one broker. `recovered_logs` has the logs that were read at the start and are not opened yet."""
 
     def __init__(self) -> None:
         self.open: dict[Partition, Replica] = {}
-        self.found: dict[PartitionKey, Recovered] = {}
-        self.unread: dict[PartitionKey, str] = {}  # directories that could not be read, with the reason
+        self.recovered_logs: dict[PartitionKey, Recovered] = {}
+        self.unreadable: dict[PartitionKey, str] = {}  # directories that could not be read, with the reason
         self._read_errors: dict[PartitionKey, str] = {}  # errors of recovery jobs that `ensure` has not raised yet
         self._jobs: set[str] = set()
-        self._points: dict[PartitionKey, int] | None = None  # the recovery points as last written
+        self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
         self._starts: dict[PartitionKey, int] = {}
         self._cleaned: dict[PartitionKey, int] = {}
-        self._written: dict[str, dict[PartitionKey, int]] = {}
+        self._written_checkpoints: dict[str, dict[PartitionKey, int]] = {}
         self._collected = Collected.nothing()
-        self._round = RoundRobin(self.open, CHECKPOINTS_PER_TICK)
+        self._round_robin = RoundRobin(self.open, CHECKPOINTS_PER_TICK)
         self._flush_at = Millis(0)  # when logs with durability "os" are flushed next
 
     # --- Recovery ---
@@ -121,7 +121,7 @@ class Replicas:
     def recover(self, clean: bool, ctx: Context) -> None:
         """Start one background job per partition directory. `recovered` is True when all have ended."""
         disk = ctx.disk
-        self._points = read_offsets(disk, RECOVERY_POINTS).offsets
+        self._recovery_points = read_offsets(disk, RECOVERY_POINTS).offsets
         self._watermarks = dict(read_offsets(disk, HIGH_WATERMARKS).offsets or {})
         self._starts = dict(read_offsets(disk, LOG_STARTS).offsets or {})
         self._cleaned = dict(read_offsets(disk, CLEANED).offsets or {})
@@ -133,14 +133,14 @@ class Replicas:
             if key is None or not name.endswith("/"):
                 continue
             self._jobs.add(directory)
-            point = None if self._points is None else self._points.get(key, 0)
+            point = None if self._recovery_points is None else self._recovery_points.get(key, 0)
             start = self._starts.get(key, 0)
             ctx.submit(RecoverLog(directory, recovery_point=point, clean=clean, log_start=start))
 
     @property
     def progress(self) -> tuple[int, int]:
         """The number of directories that have been read, and their total."""
-        read = len(self.found) + len(self.unread)
+        read = len(self.recovered_logs) + len(self.unreadable)
         return read, read + len(self._jobs)
 
     @property
@@ -157,11 +157,11 @@ class Replicas:
         key = key_of(job.directory)
         assert key is not None
         if isinstance(done.result, Recovered):
-            self.found[key] = done.result
-            self.unread.pop(key, None)
+            self.recovered_logs[key] = done.result
+            self.unreadable.pop(key, None)
             self._read_errors.pop(key, None)
         else:
-            self.unread[key] = self._read_errors[key] = done.error or "it could not be read"
+            self.unreadable[key] = self._read_errors[key] = done.error or "it could not be read"
         return True
 
     def claims(self, disk: Disk) -> tuple[list[RecoveredReplica], bool]:
@@ -177,20 +177,20 @@ class Replicas:
         """
         claims: dict[Partition, RecoveredReplica] = {}
         nameless = False
-        for key in sorted({*self.found, *self.unread}):
-            found = self.found.get(key)
+        for key in sorted({*self.recovered_logs, *self.unreadable}):
+            found = self.recovered_logs.get(key)
             try:
                 topic_id = topic_id_in(disk, directory_of(*key)) if found is None else found.topic_id
             except StorageError:
                 nameless = True
                 continue
             if topic_id is None:
-                flushed = (self._points or {}).get(key, 0) > 0
+                flushed = (self._recovery_points or {}).get(key, 0) > 0
                 nameless = nameless or flushed or disk.size(f"{directory_of(*key)}/{METADATA}") is not None
                 continue
             partition = Partition(TopicId(topic_id), key[1])
             if found is None:
-                claim = RecoveredReplica(partition, -1, True, self.unread[key])
+                claim = RecoveredReplica(partition, -1, True, self.unreadable[key])
             else:
                 cut = found.truncated_bytes > 0
                 claim = RecoveredReplica(partition, found.end, True, found.corrupt or "", found.last_epoch, cut)
@@ -217,10 +217,10 @@ class Replicas:
         if key in self._read_errors:  # the files may be intact, so an empty log must not replace them
             raise StorageError(self._read_errors.pop(key))
         directory = directory_of(*key)
-        recovered = self.found.pop(key, None)
+        recovered = self.recovered_logs.pop(key, None)
         topic_id = parse_uuid(state.partition.topic)
         foreign = recovered is not None and recovered.topic_id != state.partition.topic
-        self.unread.pop(key, None)
+        self.unreadable.pop(key, None)
         if recovered is not None and (foreign or recovered.corrupt is not None):
             recovered = None
         if recovered is None and ctx.disk.list(directory):  # an administrator may also have put files there
@@ -271,33 +271,33 @@ class Replicas:
         if replica is not None:
             key = _key(replica)
             for name, known in zip(FILES[1:], (self._watermarks, self._starts, self._cleaned), strict=True):
-                known[key] = self._written.get(name, {}).get(key, 0)
-            self.unread[key] = "it was closed"
+                known[key] = self._written_checkpoints.get(name, {}).get(key, 0)
+            self.unreadable[key] = "it was closed"
         elif partition in image.partitions:
             key = self._key_for(image.topics[partition.topic], partition.index, disk)
-            self.found.pop(key, None)
-            self.unread[key] = "it could not be opened"
+            self.recovered_logs.pop(key, None)
+            self.unreadable[key] = "it could not be opened"
         return replica
 
     def read_again(self, partition: Partition, image: MetadataImage, ctx: Context) -> None:
         """Start to read the files of a closed replica again, as after a crash. `recovered_again` returns the result."""
         key = self._key_for(image.topics[partition.topic], partition.index, ctx.disk)
         directory = directory_of(*key)
-        if directory not in self._jobs and key not in self.found:
+        if directory not in self._jobs and key not in self.recovered_logs:
             self._jobs.add(directory)
-            point = (self._points or {}).get(key, 0)
+            point = (self._recovery_points or {}).get(key, 0)
             ctx.submit(RecoverLog(directory, recovery_point=point, log_start=self._starts.get(key, 0)))
 
     def recovered_again(self, partition: Partition, image: MetadataImage, disk: Disk) -> str | None:
         """Return what is wrong with a log that was read again. Empty: it may be opened. None: it is not read yet."""
         topic = image.topics.get(partition.topic)
         key = None if topic is None else self._key_for(topic, partition.index, disk)
-        found = None if key is None else self.found.get(key)
+        found = None if key is None else self.recovered_logs.get(key)
         if key is None or found is None:
             return None
         if found.corrupt is not None:
-            del self.found[key]
-            self.unread[key] = found.corrupt
+            del self.recovered_logs[key]
+            self.unreadable[key] = found.corrupt
         return found.corrupt or ""
 
     # --- Names ---
@@ -309,9 +309,9 @@ class Replicas:
         the second topic is named by the topic's id.
         """
         plain, by_id = (topic.name, index), (name_by_id(parse_uuid(topic.id)), index)
-        if by_id in self.found or by_id in self.unread:
+        if by_id in self.recovered_logs or by_id in self.unreadable:
             return by_id
-        if not disk.ignores_case or plain in self.found:
+        if not disk.ignores_case or plain in self.recovered_logs:
             return plain
         same = directory_of(*plain).lower()
         others = (key for key in self._living() if key != plain)
@@ -319,8 +319,8 @@ class Replicas:
 
     def _living(self) -> Iterator[PartitionKey]:
         """Iterate over the keys of all existing directories."""
-        yield from self.found
-        yield from self.unread
+        yield from self.recovered_logs
+        yield from self.unreadable
         yield from map(_key, self.open.values())
 
     def _forget(self, key: PartitionKey) -> None:
@@ -337,18 +337,20 @@ class Replicas:
         Each file is written at least once, because the writes of an earlier process may only be in the page cache.
         """
         self._forget(key)
-        stale = [name for name in FILES if key in self._written.get(name, (key,))]
+        stale = [name for name in FILES if key in self._written_checkpoints.get(name, (key,))]
         if not stale:
             return
         living = set(self._living())
-        read = dict(zip(FILES, (self._points or {}, self._watermarks, self._starts, self._cleaned), strict=True))
+        read = dict(
+            zip(FILES, (self._recovery_points or {}, self._watermarks, self._starts, self._cleaned), strict=True)
+        )
         for name in stale:
-            said = self._written.get(name, read[name])
+            said = self._written_checkpoints.get(name, read[name])
             left = {at: offset for at, offset in said.items() if at in living}
             write_offsets(disk, name, left)
-            self._written[name] = left
+            self._written_checkpoints[name] = left
         if RECOVERY_POINTS in stale:
-            self._points = dict(self._written[RECOVERY_POINTS])
+            self._recovery_points = dict(self._written_checkpoints[RECOVERY_POINTS])
 
     def remove_stray_logs(self, image: MetadataImage, ctx: Context) -> list[str]:
         """Delete directories of topics that are not in the metadata, after a grace period. Return their names.
@@ -357,7 +359,7 @@ class Replicas:
         of a topic that its old metadata does not contain yet.
         """
         removed = []
-        for key in sorted(self.found):
+        for key in sorted(self.recovered_logs):
             gone = retired_name(directory_of(*key), DELETED, ctx.random)
             try:
                 ctx.disk.rename(directory_of(*key), gone)
@@ -368,7 +370,7 @@ class Replicas:
                 continue
             _remove(gone, ctx)
             removed.append(directory_of(*key))
-        self.found = {}
+        self.recovered_logs = {}
         return removed
 
     # --- Checkpoints ---
@@ -384,7 +386,7 @@ class Replicas:
         """Collect the values of the next replicas, and write the files at the end of a round. The broker calls this
         once a second.
         """
-        replicas, over = self._round.next()
+        replicas, over = self._round_robin.next()
         for replica in replicas:
             self._collect(replica)
         if over:
@@ -417,25 +419,25 @@ class Replicas:
     def _write(self, disk: Disk) -> Generation:
         points, watermarks, starts, cleaned = self._collected
         self._collected = Collected.nothing()
-        cleaned |= {key: self._cleaned[key] for key in [*self.found, *self.unread] if key in self._cleaned}
-        known = self._points or {}
-        for key, found in self.found.items():
+        cleaned |= {key: self._cleaned[key] for key in [*self.recovered_logs, *self.unreadable] if key in self._cleaned}
+        known = self._recovery_points or {}
+        for key, found in self.recovered_logs.items():
             # Keep the recovery point of a damaged log. With a lower one, the next start would treat the damage as an
             # incomplete write, and the lost records as never written.
             points[key] = known.get(key, 0) if found.corrupt is not None else min(found.end, known.get(key, 0))
             watermarks[key] = self._watermarks.get(key, 0)
             starts[key] = found.start
-        for key in self.unread:
+        for key in self.unreadable:
             points[key] = known.get(key, 0)
             watermarks[key] = self._watermarks.get(key, 0)
             starts[key] = self._starts.get(key, 0)
         generation = disk.synced
         for name, offsets in zip(FILES, (points, watermarks, starts, cleaned), strict=True):
-            if self._written.get(name, {} if name == CLEANED else None) != offsets:
+            if self._written_checkpoints.get(name, {} if name == CLEANED else None) != offsets:
                 generation = write_offsets(disk, name, offsets)
-                self._written[name] = dict(offsets)
+                self._written_checkpoints[name] = dict(offsets)
             if name == RECOVERY_POINTS:
-                self._points = points
+                self._recovery_points = points
         return generation
 
     def lower(self, replica: Replica, offset: int, disk: Disk) -> Generation | None:
@@ -443,13 +445,13 @@ class Replicas:
         already low enough.
         """
         key = _key(replica)
-        if self._points is None:
-            self._points = {}
+        if self._recovery_points is None:
+            self._recovery_points = {}
         if key in self._collected.points:  # the collected value may be newer than the one in the file
             self._collected.points[key] = min(self._collected.points[key], offset)
-        if self._points.get(key, 0) <= offset:
+        if self._recovery_points.get(key, 0) <= offset:
             return None
-        lowered = {**self._points, key: offset}
+        lowered = {**self._recovery_points, key: offset}
         generation = write_offsets(disk, RECOVERY_POINTS, lowered)  # raises `DiskFull` if there is no room
-        self._points, self._written[RECOVERY_POINTS] = lowered, dict(lowered)
+        self._recovery_points, self._written_checkpoints[RECOVERY_POINTS] = lowered, dict(lowered)
         return generation

@@ -43,7 +43,7 @@ EXPIRY_STEP_MS = 100
 
 _NEW = SequenceCheck.NEW  # access to an enum member is slow
 
-Told = Callable[[Replica, Context], None]
+ReplicaCallback = Callable[[Replica, Context], None]
 
 
 def room_for_records(disk: Disk) -> int:
@@ -80,12 +80,14 @@ class Writes:
     be complete.
     """
 
-    def __init__(self, served: ServedPartitions, appended: Told, advance: Told, failed: PartitionFailed) -> None:
-        self._served = served
-        self._appended = appended
-        self._advance = advance
-        self._failed = failed
-        self.acks = ProducePurgatory()
+    def __init__(
+        self, served: ServedPartitions, appended: ReplicaCallback, advance: ReplicaCallback, failed: PartitionFailed
+    ) -> None:
+        self._served_partitions = served
+        self._on_append = appended
+        self._advance_hw = advance
+        self._on_failure = failed
+        self.purgatory = ProducePurgatory()
         self._refused = RefusedBatches[Partition]()
         self._perhaps_repeated = RefusedBatches[Partition]()
         self._expiring = False
@@ -100,7 +102,7 @@ class Writes:
             try:
                 answer = self._append(sender, request, batch, full, touched, repeated, ctx)
             except PARTITION_ERRORS as error:
-                self._failed(batch.partition, error, ctx)
+                self._on_failure(batch.partition, error, ctx)
                 answer = ProducedBatch(batch.partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error))
             if answer is not None:
                 done.append(answer)
@@ -109,17 +111,17 @@ class Writes:
         if done and request.acks != 0:
             ctx.send(sender, Produced(request.id, done))
         for replica in touched.values():
-            self._appended(replica, ctx)
+            self._on_append(replica, ctx)
         for replica in repeated:
-            self._advance(replica, ctx)  # it may already be committed
-        if not self._expiring and len(self.acks):
+            self._advance_hw(replica, ctx)  # it may already be committed
+        if not self._expiring and len(self.purgatory):
             self._expiring = True
             ctx.set_timer(AckTimer(), EXPIRY_STEP_MS)
 
     def on_timer(self, ctx: Context) -> None:
         """Answer `Produce` requests whose acknowledgements have waited too long."""
-        self.acks.expire(ctx.now)
-        self._expiring = len(self.acks) > 0
+        self.purgatory.expire(ctx.now)
+        self._expiring = len(self.purgatory) > 0
         if self._expiring:
             ctx.set_timer(AckTimer(), EXPIRY_STEP_MS)
 
@@ -145,9 +147,9 @@ class Writes:
     ) -> ProducedBatch | None:
         """Append one batch. Return its result, or None if the acknowledgement waits for the high watermark."""
         partition = batch.partition
-        replica = self._served.find(partition, batch.leader_epoch, ctx)
+        replica = self._served_partitions.find(partition, batch.leader_epoch, ctx)
         if not isinstance(replica, Replica):
-            leader, epoch = self._served.where(partition)
+            leader, epoch = self._served_partitions.where(partition)
             return ProducedBatch(partition, replica, leader=leader, leader_epoch=epoch)
         leading = replica.leading
         assert leading is not None
@@ -187,7 +189,7 @@ class Writes:
             return replace(first, log_start=log.start) if request.kafka_client else first
         if first is not None:
             base, time = first.base_offset, first.timestamp
-        elif request.acks == -1 and len(self.acks) >= MAX_PARKED_ACKS:
+        elif request.acks == -1 and len(self.purgatory) >= MAX_PARKED_ACKS:
             reason = f"{MAX_PARKED_ACKS} batches already wait for their acknowledgement: try again"
             return ProducedBatch(partition, ErrorCode.THROTTLING_QUOTA_EXCEEDED, reason=reason)
         else:
@@ -200,7 +202,9 @@ class Writes:
         if request.acks != -1:
             return ProducedBatch(partition, ErrorCode.NONE, base, log.start, append_time=time)
         deadline = Millis(ctx.now + max(1, request.timeout_ms))
-        self.acks.watch(partition, base + header.count, replica.leader_epoch, sender, request.id, base, deadline, time)
+        self.purgatory.watch(
+            partition, base + header.count, replica.leader_epoch, sender, request.id, base, deadline, time
+        )
         if first is not None:
             repeated.append(replica)
         return None

@@ -31,17 +31,17 @@ class Batch:
     """Records of one partition that are sent together. Each batch gets exactly one outcome."""
 
     __slots__ = (
-        "ahead",
         "append_time",
         "attempts",
         "base_sequence",
-        "complaint",
         "deadline",
         "done",
         "due",
         "encoded",
-        "hold",
+        "future_timestamps",
+        "held_back",
         "keys",
+        "last_error",
         "odd",
         "partition",
         "plain",
@@ -49,7 +49,7 @@ class Batch:
         "refusals",
         "request",
         "requests",
-        "retired",
+        "retired_attempts",
         "sent_as_head",
         "serial",
         "size",
@@ -64,7 +64,9 @@ class Batch:
         self.due = due
         self.deadline = deadline
         self.timestamp = timestamp  # for records without a timestamp
-        self.ahead = False  # its records have timestamps far in the future: see `RecordColumns.split_at_time`
+        self.future_timestamps = (
+            False  # its records have timestamps far in the future: see `RecordColumns.split_at_time`
+        )
         self.append_time = -1  # the leader's time, if the topic has LogAppendTime
         self.keys: list[bytes | None] = []
         self.values: list[bytes | None] = []
@@ -80,11 +82,13 @@ class Batch:
         self.request: int | None = None  # the id of the current attempt; None: the batch must be sent (again)
         # The ids of all attempts: an answer to any of them may confirm that the batch is written.
         self.requests: list[int] = []
-        self.retired = 0  # the number of attempts under an earlier producer epoch or id; answers to these are ignored
+        self.retired_attempts = (
+            0  # the number of attempts under an earlier producer epoch or id; answers to these are ignored
+        )
         self.sent_as_head = False  # all earlier batches were acknowledged when the current attempt was sent
-        self.hold = False  # the leader found it out of order: wait until all earlier batches are acknowledged
+        self.held_back = False  # the leader found it out of order: wait until all earlier batches are acknowledged
         self.done = False  # acknowledged
-        self.complaint: Failure | None = None  # the error in the last answer to an attempt that wrote nothing
+        self.last_error: Failure | None = None  # the error in the last answer to an attempt that wrote nothing
         self.refusals = 0  # the number of attempts for which the leader confirmed that it wrote nothing
         self.refusal: Failure | None = None  # a final error: reported once all earlier batches have an outcome
 
@@ -138,8 +142,8 @@ class Batch:
         self.base_sequence = -1
         self.encoded = None
         self.request = None
-        self.retired = len(self.requests)
-        self.hold = self.sent_as_head = False
+        self.retired_attempts = len(self.requests)
+        self.held_back = self.sent_as_head = False
         self.due = NOW
 
 
@@ -159,7 +163,7 @@ class Accumulator:
             return None
         last = self.waiting[-1]
         fits = last.base_sequence < 0 and last.size + size <= self.batch_bytes and len(last) < MAX_RECORDS
-        return last if fits and last.ahead is ahead else None
+        return last if fits and last.future_timestamps is ahead else None
 
     def open(self, batch: Batch) -> None:
         """Append an empty batch. The batch before it is full and becomes due."""

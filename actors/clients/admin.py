@@ -1,4 +1,4 @@
-"""The admin client: sends changes to the active controller, and questions to any broker.
+"""The admin client: sends changes to the active controller, and requests to any broker.
 
 A request keeps its id when it is repeated, and the controllers remember the ids. So a lost answer leads to a repeated
 request, but never to a second topic.
@@ -90,7 +90,7 @@ class AdminCallbacks(Protocol):
         """Records were deleted. `starts` has the new log start offset of each partition."""
         ...
 
-    def described(self, token: object, picture: Described) -> None:
+    def described(self, token: object, description: Described) -> None:
         """The answer to `DescribeCluster`."""
         ...
 
@@ -135,7 +135,17 @@ class AdminDue(Timer, frozen=True):
 class _Asked:
     """An admin command that is not complete yet, and the state of its request."""
 
-    __slots__ = ("attempt", "command", "deadline", "done", "made", "out", "sent", "to", "unconfirmed")
+    __slots__ = (
+        "attempt",
+        "awaited_node",
+        "changed_topic",
+        "command",
+        "deadline",
+        "done",
+        "next_controller",
+        "sent",
+        "unconfirmed",
+    )
 
     def __init__(
         self, command: MakeTopic | DropTopic | AlterCluster | DescribeCluster | QueryBroker, deadline: Millis
@@ -144,10 +154,10 @@ class _Asked:
         self.deadline = deadline
         self.attempt = 0
         self.sent = False  # whether a request was sent at least once
-        self.made: TopicId | None = None  # the topic was created or has more partitions, and waits for leaders
+        self.changed_topic: TopicId | None = None  # the topic was created or has more partitions, and waits for leaders
         self.done: AdminDone | None = None  # the controller's answer, kept until the topic has leaders
-        self.out: Address | None = None  # the node that was asked last and has not answered
-        self.to: Address | None = None  # the controller to ask next, if an answer named one
+        self.awaited_node: Address | None = None  # the node that was asked last and has not answered
+        self.next_controller: Address | None = None  # the controller to ask next, if an answer named one
         self.unconfirmed: _Answer | None = None  # a broker's answer that lacks a topic, while the controller is asked
 
 
@@ -161,9 +171,9 @@ class AdminActor(Actor):
         self._lookups = OffsetQueries(self._lookup, _LookedUp(callbacks), UNKNOWN_MS)
         self._deletions = DeletionRequests(self.leadership, self._lookup, callbacks)
         self._groups = CoordinatorRequests(self.leadership, callbacks)
-        self._asked: dict[int, _Asked] = {}
+        self._pending: dict[int, _Asked] = {}
         self._next_id = 0
-        self._told = -1  # the metadata offset of the newest answer
+        self._newest_metadata_offset = -1  # the metadata offset of the newest answer
 
     def on_start(self, ctx: Context) -> None:
         self._next_id = ctx.random.getrandbits(40)
@@ -176,7 +186,7 @@ class AdminActor(Actor):
         match message:
             case MakeTopic() | DropTopic() | AlterCluster() | DescribeCluster() | QueryBroker():
                 self._next_id += 1
-                self._asked[self._next_id] = _Asked(message, Millis(ctx.now + message.timeout_ms))
+                self._pending[self._next_id] = _Asked(message, Millis(ctx.now + message.timeout_ms))
                 self._ask(self._next_id, ctx)
             case RemoveRecords():
                 self._deletions.delete(message, ctx)
@@ -218,7 +228,7 @@ class AdminActor(Actor):
                 self._deletions.close(closed)
                 self._lookups.close(closed)
                 self._groups.close(closed)
-                for request_id in [*self._asked]:
+                for request_id in [*self._pending]:
                     self._fail(request_id, closed, ctx)
                 self._callbacks.closed()
         self._on_offsets(self._lookup.poll(ctx), ctx)
@@ -228,7 +238,7 @@ class AdminActor(Actor):
         if (
             not any(sub.on_timer(timer, ctx) for sub in subs)
             and isinstance(timer, AdminDue)
-            and timer.id in self._asked
+            and timer.id in self._pending
         ):
             self._ask(timer.id, ctx)
         self._on_offsets(self._lookup.poll(ctx), ctx)
@@ -242,14 +252,14 @@ class AdminActor(Actor):
     # --- Requests ---
 
     def _ask(self, request_id: int, ctx: Context) -> None:
-        asked = self._asked[request_id]
+        asked = self._pending[request_id]
         if asked.unconfirmed is not None:  # the controller is silent or dead
             self._deliver(asked.unconfirmed, ctx)
             return
         if ctx.now >= asked.deadline:
             self._fail(request_id, self._too_late(asked), ctx)
             return
-        if asked.made is not None:
+        if asked.changed_topic is not None:
             self.leadership.refresh(ctx)
             self._again(request_id, AGAIN_MS, ctx)
             return
@@ -257,15 +267,15 @@ class AdminActor(Actor):
         if isinstance(command, DescribeCluster | QueryBroker):
             self._inquire(request_id, asked, command, ctx)
             return
-        to = asked.to or self.leadership.any_controller(asked.attempt)
-        asked.to = None
+        to = asked.next_controller or self.leadership.any_controller(asked.attempt)
+        asked.next_controller = None
         if to is None:
             self.leadership.refresh(ctx)
             self._again(request_id, backoff_ms(asked.attempt, ctx), ctx)
             return
         asked.attempt += 1
         asked.sent = True
-        asked.out = to
+        asked.awaited_node = to
         ctx.send(to, _request(command, request_id, ctx))
         self._again(request_id, ANSWER_MS, ctx)
 
@@ -283,39 +293,41 @@ class AdminActor(Actor):
             self._again(request_id, backoff_ms(asked.attempt, ctx), ctx)
             return
         asked.sent = True
-        asked.out = self.leadership.any_broker() if endpoint is None else address(endpoint, "broker")
-        ctx.send(asked.out, _question(command, request_id))
-        # Brokers answer these questions at once, so a broker that is silent for this time has probably failed.
+        asked.awaited_node = self.leadership.any_broker() if endpoint is None else address(endpoint, "broker")
+        ctx.send(asked.awaited_node, _request_for(command, request_id))
+        # Brokers answer these requests at once, so a broker that is silent for this time has probably failed.
         self._again(request_id, backoff_ms(asked.attempt + 3, ctx), ctx)
         asked.attempt += 1
 
     def _ask_again(self, node: str, ctx: Context) -> None:
         """This node will not answer any more. Ask again soon, after another node has taken over."""
-        for request_id, asked in self._asked.items():
-            if asked.made is None and asked.out is not None and node_of(asked.out) == node:
-                asked.out = None
+        for request_id, asked in self._pending.items():
+            if asked.changed_topic is None and asked.awaited_node is not None and node_of(asked.awaited_node) == node:
+                asked.awaited_node = None
                 self._again(request_id, AGAIN_MS, ctx)
 
     def _again(self, request_id: int, delay_ms: int, ctx: Context) -> None:
-        left = max(0, self._asked[request_id].deadline - ctx.now)
+        left = max(0, self._pending[request_id].deadline - ctx.now)
         ctx.set_timer(AdminDue(request_id), min(delay_ms, left))
 
     def _ask_those_who_wait(self, ctx: Context) -> None:
         """Send the commands that waited for the first digest: it names the controllers."""
-        for request_id in [*self._asked]:
-            if not self._asked[request_id].sent:
+        for request_id in [*self._pending]:
+            if not self._pending[request_id].sent:
                 self._ask(request_id, ctx)
 
     # --- Answers ---
 
     def _on_answer(self, sender: Address, answer: _Answer, ctx: Context) -> None:
-        asked = self._asked.get(answer.id)
+        asked = self._pending.get(answer.id)
         if asked is None or not isinstance(asked.command, DescribeCluster | QueryBroker):
             return
         if asked.unconfirmed is not None:
-            if sender == asked.out:
+            if sender == asked.awaited_node:
                 self._deliver(max(asked.unconfirmed, answer, key=attrgetter("offset")), ctx)
-        elif not isinstance(answer, LogsDescribed) and answer.offset < max(self.leadership.offset, self._told):
+        elif not isinstance(answer, LogsDescribed) and answer.offset < max(
+            self.leadership.offset, self._newest_metadata_offset
+        ):
             # This broker's metadata is older than what this client has already seen.
             self._again(answer.id, AGAIN_MS, ctx)
         elif answer.error is not ErrorCode.NONE:
@@ -323,14 +335,14 @@ class AdminActor(Actor):
         elif not _lacks_topic(asked.command, answer):
             self._deliver(answer, ctx)
         elif (controller := self.leadership.any_controller(0)) is not None:
-            asked.unconfirmed, asked.out = answer, controller
-            ctx.send(controller, _question(asked.command, answer.id))
+            asked.unconfirmed, asked.awaited_node = answer, controller
+            ctx.send(controller, _request_for(asked.command, answer.id))
             self._again(answer.id, CONFIRM_MS, ctx)
         else:
             asked.sent = False  # ask again when the first digest has named the controllers
 
     def _deliver(self, answer: _Answer, ctx: Context) -> None:
-        asked = self._asked[answer.id]
+        asked = self._pending[answer.id]
         self._over(answer.id, ctx)
         if isinstance(answer, Described):
             self._callbacks.described(asked.command.token, answer)
@@ -338,15 +350,15 @@ class AdminActor(Actor):
             self._callbacks.answered(asked.command.token, answer)
 
     def _on_done(self, sender: Address, message: AdminDone | PartitionsDone, ctx: Context) -> None:
-        asked = self._asked.get(message.id)
-        if asked is None or asked.made is not None or isinstance(asked.command, DescribeCluster | QueryBroker):
+        asked = self._pending.get(message.id)
+        if asked is None or asked.changed_topic is not None or isinstance(asked.command, DescribeCluster | QueryBroker):
             return
         if message.error is ErrorCode.NONE:
-            self._told = max(self._told, message.offset)
+            self._newest_metadata_offset = max(self._newest_metadata_offset, message.offset)
             self._granted(message, asked, asked.command, ctx)
         elif message.error.retriable and message.error not in _NO_SUCH_TOPIC:
-            if sender == asked.out:
-                asked.out = None
+            if sender == asked.awaited_node:
+                asked.awaited_node = None
                 self._put_off(message, sender, asked, ctx)
         else:
             sentence = message.reason or f"{_of(asked.command)}: {message.error.name}"
@@ -358,9 +370,9 @@ class AdminActor(Actor):
         delay_ms = backoff_ms(asked.attempt, ctx)
         if message.error is ErrorCode.NOT_CONTROLLER:
             endpoint = self.leadership.controllers.get(message.leader)
-            asked.to = None if endpoint is None else address(endpoint, "controller")
+            asked.next_controller = None if endpoint is None else address(endpoint, "controller")
             self.leadership.refresh(ctx)
-            if asked.to not in (None, sender):
+            if asked.next_controller not in (None, sender):
                 delay_ms = 0
         self._again(message.id, delay_ms, ctx)
 
@@ -373,7 +385,7 @@ class AdminActor(Actor):
     ) -> None:
         waits = isinstance(command, MakeTopic) or (isinstance(command, AlterCluster) and command.partitions > 0)
         if waits and isinstance(message, AdminDone):
-            asked.made, asked.done = message.topic_id, message
+            asked.changed_topic, asked.done = message.topic_id, message
             self.leadership.want(_of(command), ctx)
             self._again(message.id, AGAIN_MS, ctx)
             self._look_for_leaders(ctx)
@@ -385,7 +397,7 @@ class AdminActor(Actor):
             self._callbacks.done(command.token, message.topic_id)
 
     def _look_for_leaders(self, ctx: Context) -> None:
-        for request_id, asked in [*self._asked.items()]:
+        for request_id, asked in [*self._pending.items()]:
             command = asked.command
             if (
                 asked.done is None
@@ -394,7 +406,9 @@ class AdminActor(Actor):
             ):
                 continue
             topic = self.leadership.topics[_of(command)]
-            if topic.id != asked.made or (isinstance(command, AlterCluster) and topic.partitions < command.partitions):
+            if topic.id != asked.changed_topic or (
+                isinstance(command, AlterCluster) and topic.partitions < command.partitions
+            ):
                 continue
             self._over(request_id, ctx)
             if isinstance(command, AlterCluster):
@@ -405,13 +419,13 @@ class AdminActor(Actor):
     # --- Outcomes ---
 
     def _over(self, request_id: int, ctx: Context) -> None:
-        asked = self._asked.pop(request_id)
+        asked = self._pending.pop(request_id)
         ctx.cancel_timer(AdminDue(request_id))
-        if asked.made is not None and not isinstance(asked.command, DescribeCluster | QueryBroker):
+        if asked.changed_topic is not None and not isinstance(asked.command, DescribeCluster | QueryBroker):
             self.leadership.unwant(_of(asked.command))
 
     def _fail(self, request_id: int, failure: Failure, ctx: Context) -> None:
-        token = self._asked[request_id].command.token
+        token = self._pending[request_id].command.token
         self._over(request_id, ctx)
         self._callbacks.failed(token, failure)
 
@@ -421,15 +435,19 @@ class AdminActor(Actor):
         command = asked.command
         if isinstance(command, DescribeCluster | QueryBroker) or not asked.sent:
             return Failure(Why.TIMED_OUT, "the cluster did not answer in time: try again")
-        if asked.made is not None:
+        if asked.changed_topic is not None:
             sentence = f"{_of(command)} was created, but not every partition has a leader yet: are enough brokers up?"
             return Failure(Why.TIMED_OUT, sentence)
         sentence = f"no controller answered in time, so {_of(command)} may have changed or not: check it first"
         return Failure(Why.UNKNOWN_OUTCOME, sentence)
 
 
-def _question(command: DescribeCluster | QueryBroker, request_id: int) -> Message:
-    return Describe(request_id, command.names) if isinstance(command, DescribeCluster) else command.question(request_id)
+def _request_for(command: DescribeCluster | QueryBroker, request_id: int) -> Message:
+    return (
+        Describe(request_id, command.names)
+        if isinstance(command, DescribeCluster)
+        else command.make_request(request_id)
+    )
 
 
 def _lacks_topic(command: DescribeCluster | QueryBroker, answer: _Answer) -> bool:

@@ -259,12 +259,12 @@ class AlterCluster(ClientCommand, frozen=True):
 
 
 class QueryBroker(ClientCommand, frozen=True):
-    """Ask a broker (-1: any) a question that has an id. The client accepts only an answer that is at least as new as
+    """Ask a broker (-1: any) a request that has an id. The client accepts only an answer that is at least as new as
     the metadata that it has already seen.
     """
 
     token: object
-    question: Callable[[int], Message]
+    make_request: Callable[[int], Message]
     timeout_ms: int = 30_000
     broker: int = -1
 

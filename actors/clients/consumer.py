@@ -82,13 +82,13 @@ class _Reader:
         "attempt",
         "corrupt",
         "failed",
-        "flight",
         "generation",
         "hw",
         "index",
         "not_before",
         "partition",
         "position",
+        "request_id",
         "start",
         "topic",
     )
@@ -100,7 +100,7 @@ class _Reader:
         self.generation = generation
         self.partition: Partition | None = None  # None: the topic is not known
         self.position: int | None = None  # None: the start offset is not known yet
-        self.flight: int | None = None  # the only request whose answer counts
+        self.request_id: int | None = None  # the only request whose answer counts
         self.failed = False
         self.hw = -1
         self.not_before = Millis(0)
@@ -122,7 +122,7 @@ class ConsumerActor(Actor):
         # The partition that got records last is at the end, for fairness.
         self._readers: dict[tuple[str, int], _Reader] = {}
         self._topics: dict[str, Start] = {}  # topics of which all partitions are read
-        self._flights: dict[int, tuple[Address, dict[Partition, _Reader]]] = {}
+        self._in_flight: dict[int, tuple[Address, dict[Partition, _Reader]]] = {}
         self._paused: dict[tuple[str, int], None] = {}  # an application may pause a partition before it is assigned
         self._buffered = 0
         self._next_id = 0
@@ -182,10 +182,10 @@ class ConsumerActor(Actor):
             return
         match timer:
             case ConsumeDue(id):
-                _, readers = self._flights.pop(id, (None, {}))
-                lost = [reader for reader in readers.values() if reader.flight == id]
+                _, readers = self._in_flight.pop(id, (None, {}))
+                lost = [reader for reader in readers.values() if reader.request_id == id]
                 for reader in lost:
-                    reader.flight = None
+                    reader.request_id = None
                 if lost:
                     self.leadership.refresh(ctx)
             case TopicDue(topic):
@@ -200,7 +200,7 @@ class ConsumerActor(Actor):
             (reader.topic, reader.index, -1 if reader.position is None else reader.position, reader.hw)
             for _, reader in sorted(self._readers.items())
         ]
-        return ConsumerDescription(self._buffered, len(self._flights), positions)
+        return ConsumerDescription(self._buffered, len(self._in_flight), positions)
 
     # --- Assignment ---
 
@@ -235,7 +235,7 @@ class ConsumerActor(Actor):
         """Find the offset at which to start reading a partition."""
         self._lookup.cancel(reader)
         offset, timestamp = reader.start
-        reader.flight = None
+        reader.request_id = None
         reader.failed = False
         reader.not_before = Millis(0)
         reader.attempt = reader.corrupt = 0
@@ -297,7 +297,7 @@ class ConsumerActor(Actor):
 
     def _fail(self, reader: _Reader, failure: Failure) -> None:
         reader.failed = True
-        reader.flight = None
+        reader.request_id = None
         self._lookup.cancel(reader)
         self._callbacks.failed(reader.topic, reader.index, reader.generation, failure)
 
@@ -315,7 +315,7 @@ class ConsumerActor(Actor):
         settings = self.settings
         requests: dict[Address, tuple[list[ConsumePartition], dict[Partition, _Reader]]] = {}
         for reader in self._readers.values():
-            if reader.failed or reader.flight is not None or reader.not_before > ctx.now:
+            if reader.failed or reader.request_id is not None or reader.not_before > ctx.now:
                 continue
             if (reader.topic, reader.index) in self._paused:
                 continue
@@ -333,8 +333,8 @@ class ConsumerActor(Actor):
             self._next_id += 1
             request_id = self._next_id
             for reader in readers.values():
-                reader.flight = request_id
-            self._flights[request_id] = (to, readers)
+                reader.request_id = request_id
+            self._in_flight[request_id] = (to, readers)
             message = Consume(request_id, settings.max_wait_ms, settings.min_bytes, settings.fetch_max_bytes, wanted)
             ctx.send(to, message)
             ctx.set_timer(ConsumeDue(request_id), settings.max_wait_ms + settings.request_timeout_ms)
@@ -344,11 +344,11 @@ class ConsumerActor(Actor):
         reader.attempt += 1
 
     def _lost_at(self, node: str) -> None:
-        for request_id, (to, readers) in self._flights.items():
+        for request_id, (to, readers) in self._in_flight.items():
             if node_of(to) == node:
                 for reader in readers.values():
-                    if reader.flight == request_id:
-                        reader.flight = None
+                    if reader.request_id == request_id:
+                        reader.request_id = None
 
     def _moved(self, partitions: list[Partition], ctx: Context) -> None:
         """These partitions have new leaders: ignore the requests at the old leaders."""
@@ -359,7 +359,7 @@ class ConsumerActor(Actor):
             if self.leadership.was_deleted(reader.partition.topic):
                 self._fail(reader, Failure(Why.UNKNOWN_TOPIC, f"the topic {reader.topic} was deleted"))
                 continue
-            reader.flight = None
+            reader.request_id = None
             reader.not_before = Millis(0)
             reader.attempt = 0
         self._lookup.on_leadership_change(partitions)
@@ -368,29 +368,29 @@ class ConsumerActor(Actor):
     # --- Answers ---
 
     def _on_consumed(self, message: Consumed, ctx: Context) -> None:
-        _, readers = self._flights.pop(message.id, (None, {}))
+        _, readers = self._in_flight.pop(message.id, (None, {}))
         if not readers:
             return
         ctx.cancel_timer(ConsumeDue(message.id))
         for answer in message.partitions:
             reader = readers.get(answer.partition)
-            if reader is None or reader.flight != message.id:
+            if reader is None or reader.request_id != message.id:
                 continue  # a newer request has replaced this one
             if self._readers.get((reader.topic, reader.index)) is not reader:
                 continue  # the partition was assigned again in the meantime
-            reader.flight = None
+            reader.request_id = None
             if answer.error is ErrorCode.NONE:
                 self._take(reader, answer, ctx)
             else:
                 self._refused(reader, answer, ctx)
         for reader in readers.values():
-            if reader.flight == message.id:  # the answer does not contain this partition
-                reader.flight = None
+            if reader.request_id == message.id:  # the answer does not contain this partition
+                reader.request_id = None
                 self._retry_later(reader, ctx)
 
     def _take(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
         hw, reader.hw = reader.hw, max(reader.hw, answer.hw)
-        assert reader.position is not None, "only readers with a position ask"
+        assert reader.position is not None, "only a reader with a position fetches"
         if answer.records is None or not len(answer.records):
             reader.attempt = 0
             if reader.hw != hw:
@@ -422,7 +422,7 @@ class ConsumerActor(Actor):
         """Return the new batches of the answer. Raises InvalidBatch if the data is not a sequence of whole, valid
         batches.
         """
-        assert answer.records is not None, "there is something to check"
+        assert answer.records is not None, "an answer that is checked has records"
         data = memoryview(answer.records.data)
         chunk = Chunk(reader.topic, reader.index, reader.generation, position, reader.hw)
         end = -1

@@ -142,28 +142,30 @@ class ConsumerCoordinator:
         link = CoordinatorDiscovery(settings.member.group, leadership)
         self.member = GroupMember(settings.member, link, self, planner)
         self._leadership = leadership
-        self._link = link
-        self._asking = CoordinatorRequests(leadership, self)
+        self._discovery = link
+        self._coordinator_requests = CoordinatorRequests(leadership, self)
         self._callbacks = callbacks
         self._read = read
         self._subscription: Subscribe | None = None  # None: the application has not subscribed yet
         # The owned partitions; None: the start offset is not known yet.
-        self._places: dict[Partition, Assignment | None] = {}
-        self._told: dict[tuple[str, int], Partition] = {}  # the partitions that the application regards as its own
+        self._assignments: dict[Partition, Assignment | None] = {}
+        self._reported_partitions: dict[
+            tuple[str, int], Partition
+        ] = {}  # the partitions that the application regards as its own
         self._commits = OffsetCommitQueue(self.member, link, self._name, callbacks.committed)
         self._generation = 0
         self._idle = False  # the member left because the application did not poll
         # The timeout for leaving, which starts after the last commit is settled; None: the member stays.
         self._leaving: int | None = None
-        self._said_leave = False
+        self._leave_sent = False
         # Answers with committed offsets; None: no answer.
         self._starts: deque[tuple[tuple[Partition, ...], OffsetsFetched | None]] = deque()
-        self.over = False  # the member has left at the request of the application
+        self.has_left = False  # the member has left at the request of the application
 
     def start(self, ctx: Context) -> None:
         """Choose the first request ids. The owner calls this from its `on_start`."""
         self._commits.start(ctx)
-        self._asking.start(ctx)
+        self._coordinator_requests.start(ctx)
 
     # --- Commands of the application ---
 
@@ -183,7 +185,9 @@ class ConsumerCoordinator:
 
     def release(self, command: Release, ctx: Context) -> None:
         """The application has stopped processing these partitions: commit their positions, then give them up."""
-        partitions = [self._told.pop(place) for place in command.places if place in self._told]
+        partitions = [
+            self._reported_partitions.pop(place) for place in command.places if place in self._reported_partitions
+        ]
         named = {partition: self._name(partition) for partition in partitions}
         offsets = {partition: (command.offsets[at], "") for partition, at in named.items() if at in command.offsets}
         if not offsets:
@@ -195,7 +199,7 @@ class ConsumerCoordinator:
         """Commit the positions up to which the application has read."""
         offsets: dict[Partition, tuple[int, str]] = {}
         for place, position in command.offsets.items():
-            partition = self._told.get(place)
+            partition = self._reported_partitions.get(place)
             if partition is None:
                 sentence = f"{place[0]}-{place[1]} is not assigned to this consumer: it cannot commit an offset there"
                 self._committed(command.token, Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH))
@@ -212,9 +216,9 @@ class ConsumerCoordinator:
 
     def on_seek(self, topic: str, index: int, start: Start, generation: int) -> None:
         """The application continues one of its partitions at another offset."""
-        partition = self._told.get((topic, index))
-        if partition is not None and partition in self._places:
-            self._places[partition] = Assignment(topic, index, start, generation)
+        partition = self._reported_partitions.get((topic, index))
+        if partition is not None and partition in self._assignments:
+            self._assignments[partition] = Assignment(topic, index, start, generation)
 
     def look_up(self, command: LookUpCommitted, ctx: Context) -> None:
         """Ask the coordinator for the committed offsets of the group."""
@@ -226,12 +230,12 @@ class ConsumerCoordinator:
                 self._callbacks.lookup_failed(command.token, Failure(Why.UNKNOWN_TOPIC, sentence))
                 return
             asked[Partition(known.id, index)] = (topic, index)
-        question = FetchOffsets(0, self._link.group, -1, [*asked])
-        self._asking.ask(AskCoordinator(_Wanted(command.token, asked), question, command.timeout_ms), ctx)
+        query = FetchOffsets(0, self._discovery.group, -1, [*asked])
+        self._coordinator_requests.ask(AskCoordinator(_Wanted(command.token, asked), query, command.timeout_ms), ctx)
 
     def leave(self, timeout_ms: int, ctx: Context) -> None:
-        """Leave the group after the outstanding commits. `over` is true when this is done."""
-        self._places.clear()
+        """Leave the group after the outstanding commits. `has_left` is true when this is done."""
+        self._assignments.clear()
         self._read([], ctx)
         self._leaving = timeout_ms
         ctx.set_timer(LeaveDue(), timeout_ms)
@@ -242,8 +246,8 @@ class ConsumerCoordinator:
         """
         while self._starts:
             self._begin(*self._starts.popleft(), ctx)
-        if self._leaving is not None and not self._commits and not self._said_leave:
-            self._said_leave = True
+        if self._leaving is not None and not self._commits and not self._leave_sent:
+            self._leave_sent = True
             self.member.leave(self._leaving, ctx)
 
     # --- Messages and timers ---
@@ -257,27 +261,27 @@ class ConsumerCoordinator:
             case OffsetsCommitted():
                 self._commits.on_answer(message, ctx)
             case GroupReply():
-                self._asking.on_reply(message, ctx)
+                self._coordinator_requests.on_reply(message, ctx)
             case _:
                 return False
         return True
 
     def on_leadership_change(self, partitions: Sequence[Partition], ctx: Context) -> None:
         """Partitions have new leaders, so the group may have a new coordinator."""
-        self._asking.on_leadership_change(partitions, ctx)
-        if self._link.may_have_moved(partitions):
+        self._coordinator_requests.on_leadership_change(partitions, ctx)
+        if self._discovery.may_have_moved(partitions):
             self._contact_coordinator(ctx)
 
     def found(self, message: CoordinatorsFound, ctx: Context) -> None:
         """Handle the answer to `FindCoordinator`: contact the coordinator."""
-        self._asking.on_found(message, ctx)
-        if self._link.on_found(message, ctx):
+        self._coordinator_requests.on_found(message, ctx)
+        if self._discovery.on_found(message, ctx):
             self._contact_coordinator(ctx)
 
     def on_peer_gone(self, node: str, ctx: Context) -> None:
         """This node will not answer any more: send its outstanding requests again."""
-        self._asking.on_peer_gone(node, ctx)
-        route = self._link.route()
+        self._coordinator_requests.on_peer_gone(node, ctx)
+        route = self._discovery.route()
         if route is not None and node_of(route.to) == node:
             self._contact_coordinator(
                 ctx
@@ -297,16 +301,16 @@ class ConsumerCoordinator:
             case LeaveDue():
                 self._commits.drop(Failure(Why.CLOSED, "the consumer was closed before the commit was answered"))
             case _:
-                return self.member.on_timer(timer, ctx) or self._asking.on_timer(timer, ctx)
+                return self.member.on_timer(timer, ctx) or self._coordinator_requests.on_timer(timer, ctx)
         return True
 
     def _stalled(self, ctx: Context) -> None:
-        if not self._told and not self._places:
+        if not self._reported_partitions and not self._assignments:
             return  # it owns no partition that another member could need
         self._idle = True
         seconds = self.settings.max_poll_ms // 1000
         self.lost(
-            [*{**dict.fromkeys(self._told.values()), **self._places}],
+            [*{**dict.fromkeys(self._reported_partitions.values()), **self._assignments}],
             f"the application did not poll for {seconds} s",
             ctx,
         )
@@ -316,7 +320,7 @@ class ConsumerCoordinator:
 
     def assigned(self, partitions: Sequence[Partition], ctx: Context) -> None:
         """The group has assigned these partitions: ask for their committed offsets."""
-        self._places.update(dict.fromkeys(partitions))
+        self._assignments.update(dict.fromkeys(partitions))
         self._ask_starts(partitions, ctx)
 
     def session_renewed(self, lease_ms: int, ctx: Context) -> None:
@@ -327,15 +331,15 @@ class ConsumerCoordinator:
         """Stop fetching these partitions, and ask the application to release them."""
         self._drop(partitions, ctx)
         for partition in partitions:
-            self._told[self._name(partition)] = partition
+            self._reported_partitions[self._name(partition)] = partition
         self._callbacks.revoking([self._name(partition) for partition in partitions])
 
     def lost(self, partitions: Sequence[Partition], reason: str, ctx: Context) -> None:
         """The member has lost these partitions: drop them and their commits, and tell the application."""
         self._drop(partitions, ctx)
-        places = [place for place, partition in self._told.items() if partition in set(partitions)]
+        places = [place for place, partition in self._reported_partitions.items() if partition in set(partitions)]
         for place in places:
-            del self._told[place]
+            del self._reported_partitions[place]
         sentence = f"the group assigned these partitions to other members: {reason}"
         failure = Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH)
         self._commits.drop(failure)
@@ -348,17 +352,17 @@ class ConsumerCoordinator:
     def left(self, ctx: Context) -> None:
         """The coordinator knows that the member has left."""
         if self._leaving is not None:
-            self.over = True
+            self.has_left = True
 
     # --- Start offsets ---
 
     def _ask_starts(self, partitions: Sequence[Partition], ctx: Context) -> None:
-        question = FetchOffsets(0, self._link.group, -1, list(partitions))
-        self._asking.ask(AskCoordinator(_Starts(tuple(partitions)), question), ctx)
+        query = FetchOffsets(0, self._discovery.group, -1, list(partitions))
+        self._coordinator_requests.ask(AskCoordinator(_Starts(tuple(partitions)), query), ctx)
 
     def answered(self, token: object, answer: Message) -> None:
         """The coordinator has answered a request of this object or of the application."""
-        assert isinstance(answer, OffsetsFetched), "nothing else is asked"
+        assert isinstance(answer, OffsetsFetched), "the only request to the coordinator is FetchOffsets"
         if isinstance(token, _Starts):
             self._starts.append((token.partitions, answer))
         elif isinstance(token, _Wanted):
@@ -384,22 +388,22 @@ class ConsumerCoordinator:
             start = Start(offset) if offset >= 0 else self.settings.start
             self._generation -= 1  # negative, because the application counts its own generations upwards
             topic, index = self._name(partition)
-            self._places[partition] = Assignment(topic, index, start, self._generation)
-            self._told[topic, index] = partition
+            self._assignments[partition] = Assignment(topic, index, start, self._generation)
+            self._reported_partitions[topic, index] = partition
             given.append(AssignedPartition(topic, index, start, self._generation))
         if given:
             self._callbacks.assigned(given)
-            self._read([place for place in self._places.values() if place is not None], ctx)
+            self._read([place for place in self._assignments.values() if place is not None], ctx)
         if unknown:
             self._ask_starts(unknown, ctx)
 
     def _waits(self, partition: Partition) -> bool:
-        return partition in self._places and self._places[partition] is None
+        return partition in self._assignments and self._assignments[partition] is None
 
     def _drop(self, partitions: Sequence[Partition], ctx: Context) -> None:
         for partition in partitions:
-            self._places.pop(partition, None)
-        self._read([place for place in self._places.values() if place is not None], ctx)
+            self._assignments.pop(partition, None)
+        self._read([place for place in self._assignments.values() if place is not None], ctx)
 
     # --- Names ---
 

@@ -30,8 +30,8 @@ class CoordinatorDiscovery:
         self.group = group
         self._leadership = leadership
         # From the answer of a broker, used while the topic is not known; None: no answer yet.
-        self._place: Route | None = None
-        self._asked = 0  # the id of the request that is not answered; 0: none
+        self._route: Route | None = None
+        self._request_id = 0  # the id of the request that is not answered; 0: none
         self._asked_at = Millis(0)
 
     def start(self, ctx: Context) -> None:
@@ -48,7 +48,7 @@ class CoordinatorDiscovery:
         """The address of the coordinator and its leader epoch; None while it is not known."""
         partition = self.partition
         if partition is None:
-            return self._place
+            return self._route
         leader = self._leadership.route(partition)
         return None if leader is None else Route(_coordinator_at(node_of(leader.to)), leader.epoch)
 
@@ -61,26 +61,26 @@ class CoordinatorDiscovery:
         if self.partition is not None:
             self._leadership.refresh(ctx)
             return
-        self._place = None
-        if self._asked and ctx.now - self._asked_at < FIND_AGAIN_MS:
+        self._route = None
+        if self._request_id and ctx.now - self._asked_at < FIND_AGAIN_MS:
             return
-        self._asked, self._asked_at = ctx.random.getrandbits(40) | 1, ctx.now
-        ctx.send(self._leadership.any_broker(), FindCoordinator(self._asked, CoordinatorKind.GROUP, [self.group]))
+        self._request_id, self._asked_at = ctx.random.getrandbits(40) | 1, ctx.now
+        ctx.send(self._leadership.any_broker(), FindCoordinator(self._request_id, CoordinatorKind.GROUP, [self.group]))
 
     def on_found(self, message: CoordinatorsFound, ctx: Context) -> bool:
         """Handle an answer; return True if `route` has a new result."""
-        if message.id != self._asked:
+        if message.id != self._request_id:
             return False
-        self._asked = 0
+        self._request_id = 0
         self._leadership.want(GROUP_OFFSETS, ctx)  # the topic exists now: follow its leaders
         place = message.places[0] if message.places else None
         if place is None or place.error is not ErrorCode.NONE:
             return False
-        self._place = Route(_coordinator_at(place.endpoint), place.leader_epoch)
+        self._route = Route(_coordinator_at(place.endpoint), place.leader_epoch)
         return True
 
 
 def _coordinator_at(node: str) -> Address:
     topic = internal_topic(GROUP_OFFSETS)
-    assert topic is not None, "it is one of ours"
+    assert topic is not None, "the name belongs to an internal topic"
     return address(node, topic.actor)

@@ -59,26 +59,26 @@ class CoordinatorRequestDue(Timer, frozen=True):
     id: int
 
 
-class _Question:
+class _PendingRequest:
     """A request to the coordinator of one group."""
 
     def __init__(self, command: AskCoordinator, leadership: LeadershipCache, now: Millis) -> None:
         self.command = command
         self.deadline = Millis(now + command.timeout_ms)
-        self.link = CoordinatorDiscovery(command.request.group, leadership)
+        self.discovery = CoordinatorDiscovery(command.request.group, leadership)
         self.attempt = 0
-        self.out: Address | None = None  # the node that was asked and has not answered
-        self.unheard = False  # a request was sent and never answered: it may have been done
+        self.awaited_node: Address | None = None  # the node that was asked and has not answered
+        self.outcome_unknown = False  # a request was sent and never answered: it may have been done
 
 
-class _Gathering:
+class _PendingListing:
     """A request to all brokers for their groups."""
 
     def __init__(self, command: AskAllCoordinators, now: Millis) -> None:
         self.command = command
         self.deadline = Millis(now + command.timeout_ms)
         self.attempt = 0
-        self.heard: dict[str, list[GroupListing]] = {}  # the answers by node
+        self.listings: dict[str, list[GroupListing]] = {}  # the answers by node
 
 
 class CoordinatorRequests:
@@ -87,7 +87,7 @@ class CoordinatorRequests:
     def __init__(self, leadership: LeadershipCache, callbacks: CoordinatorRequestCallbacks) -> None:
         self._leadership = leadership
         self._callbacks = callbacks
-        self._questions: dict[int, _Question | _Gathering] = {}
+        self._pending: dict[int, _PendingRequest | _PendingListing] = {}
         self._next_id = 0
 
     def start(self, ctx: Context) -> None:
@@ -97,158 +97,166 @@ class CoordinatorRequests:
     def ask(self, command: AskCoordinator | AskAllCoordinators, ctx: Context) -> None:
         """Add a request and send it."""
         self._next_id += 1
-        question: _Question | _Gathering
+        pending: _PendingRequest | _PendingListing
         if isinstance(command, AskCoordinator):
-            question = _Question(command, self._leadership, ctx.now)
-            question.link.start(ctx)
+            pending = _PendingRequest(command, self._leadership, ctx.now)
+            pending.discovery.start(ctx)
         else:
-            question = _Gathering(command, ctx.now)
+            pending = _PendingListing(command, ctx.now)
             self._leadership.want(GROUP_OFFSETS, ctx)
-        self._questions[self._next_id] = question
-        self._go_on(self._next_id, ctx)
+        self._pending[self._next_id] = pending
+        self._proceed(self._next_id, ctx)
 
     def on_timer(self, timer: Timer, ctx: Context) -> bool:
         """Handle a timer; return False if it belongs to another object."""
         if not isinstance(timer, CoordinatorRequestDue):
             return False
-        if timer.id in self._questions:
-            self._go_on(timer.id, ctx)
+        if timer.id in self._pending:
+            self._proceed(timer.id, ctx)
         return True
 
     def on_leadership_change(self, partitions: Sequence[Partition], ctx: Context) -> None:
         """Partitions have new leaders: send requests that wait for a replaced coordinator to the new one."""
         known = self._leadership.topics.get(GROUP_OFFSETS)
         coordinators = known is not None and any(partition.topic == known.id for partition in partitions)
-        for number, question in [*self._questions.items()]:
-            if isinstance(question, _Question):
-                route = question.link.route()
-                if question.out is None or (route is not None and route.to != question.out):
-                    self._go_on(number, ctx)
-            elif coordinators or not question.heard:
-                question.heard.clear()
-                self._go_on(number, ctx)
+        for number, pending in [*self._pending.items()]:
+            if isinstance(pending, _PendingRequest):
+                route = pending.discovery.route()
+                if pending.awaited_node is None or (route is not None and route.to != pending.awaited_node):
+                    self._proceed(number, ctx)
+            elif coordinators or not pending.listings:
+                pending.listings.clear()
+                self._proceed(number, ctx)
 
     def on_peer_gone(self, node: str, ctx: Context) -> None:
         """This node will not answer any more: ask again soon."""
-        for number, question in [*self._questions.items()]:
-            if isinstance(question, _Question) and question.out is not None and node_of(question.out) == node:
-                question.out = None
-                question.unheard = True
-                self._again(number, backoff_ms(question.attempt, ctx), ctx)
+        for number, pending in [*self._pending.items()]:
+            if (
+                isinstance(pending, _PendingRequest)
+                and pending.awaited_node is not None
+                and node_of(pending.awaited_node) == node
+            ):
+                pending.awaited_node = None
+                pending.outcome_unknown = True
+                self._again(number, backoff_ms(pending.attempt, ctx), ctx)
 
     def close(self, failure: Failure) -> None:
         """Fail all outstanding requests."""
-        for question in self._questions.values():
-            self._callbacks.failed(question.command.token, failure)
-        self._questions.clear()
+        for pending in self._pending.values():
+            self._callbacks.failed(pending.command.token, failure)
+        self._pending.clear()
 
     # --- Answers ---
 
     def on_found(self, message: CoordinatorsFound, ctx: Context) -> None:
         """Handle the answer to `FindCoordinator`: send the waiting requests to the coordinator."""
-        for number, question in [*self._questions.items()]:
-            if isinstance(question, _Question) and question.link.on_found(message, ctx) and question.out is None:
-                self._go_on(number, ctx)
+        for number, pending in [*self._pending.items()]:
+            if (
+                isinstance(pending, _PendingRequest)
+                and pending.discovery.on_found(message, ctx)
+                and pending.awaited_node is None
+            ):
+                self._proceed(number, ctx)
 
     def on_reply(self, reply: GroupReply, ctx: Context) -> None:
         """Handle the answer of a group coordinator."""
-        question = self._questions.get(reply.id)
-        if not isinstance(question, _Question):
+        pending = self._pending.get(reply.id)
+        if not isinstance(pending, _PendingRequest):
             return
         if reply.error in _LATER:
-            question.out = None
-            question.unheard = question.unheard or reply.error is ErrorCode.REQUEST_TIMED_OUT
+            pending.awaited_node = None
+            pending.outcome_unknown = pending.outcome_unknown or reply.error is ErrorCode.REQUEST_TIMED_OUT
             if reply.error is not ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
-                question.link.mark_unknown(ctx)
-            self._again(reply.id, backoff_ms(question.attempt, ctx), ctx)
+                pending.discovery.mark_unknown(ctx)
+            self._again(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
-        again = question.unheard and isinstance(question.command.request, DeleteGroup)
+        again = pending.outcome_unknown and isinstance(pending.command.request, DeleteGroup)
         if reply.error is ErrorCode.NONE or (again and reply.error is ErrorCode.GROUP_ID_NOT_FOUND):
             self._over(reply.id, ctx)
-            self._callbacks.answered(question.command.token, reply)
+            self._callbacks.answered(pending.command.token, reply)
         else:
-            sentence = reply.reason or f"group {question.command.request.group}: {reply.error.name}"
+            sentence = reply.reason or f"group {pending.command.request.group}: {reply.error.name}"
             self._fail(reply.id, Failure(Why.REFUSED, sentence, reply.error), ctx)
 
     def on_listed(self, sender: Address, reply: GroupsListed, ctx: Context) -> None:
         """Handle the list of the groups of one broker."""
-        question = self._questions.get(reply.id)
-        if not isinstance(question, _Gathering):
+        pending = self._pending.get(reply.id)
+        if not isinstance(pending, _PendingListing):
             return
         if reply.error is not ErrorCode.NONE:
-            self._again(reply.id, backoff_ms(question.attempt, ctx), ctx)
+            self._again(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
-        question.heard[node_of(sender)] = reply.groups
-        if self._complete(question):
+        pending.listings[node_of(sender)] = reply.groups
+        if self._complete(pending):
             self._over(reply.id, ctx)
-            groups = [group for node in sorted(question.heard) for group in question.heard[node]]
+            groups = [group for node in sorted(pending.listings) for group in pending.listings[node]]
             groups.sort(key=lambda group: group.group)
-            self._callbacks.answered(question.command.token, GroupsListed(reply.id, ErrorCode.NONE, groups))
+            self._callbacks.answered(pending.command.token, GroupsListed(reply.id, ErrorCode.NONE, groups))
 
-    def _complete(self, gathering: _Gathering) -> bool:
+    def _complete(self, gathering: _PendingListing) -> bool:
         known = self._leadership.topics.get(GROUP_OFFSETS)
         if known is None:
-            return gathering.heard.keys() >= {*self._leadership.brokers.values()}
+            return gathering.listings.keys() >= {*self._leadership.brokers.values()}
         routes = [self._leadership.route(Partition(known.id, index)) for index in range(known.partitions)]
-        return all(route is not None and node_of(route.to) in gathering.heard for route in routes)
+        return all(route is not None and node_of(route.to) in gathering.listings for route in routes)
 
     # --- Requests ---
 
-    def _go_on(self, number: int, ctx: Context) -> None:
-        question = self._questions[number]
-        if ctx.now >= question.deadline:
-            self._fail(number, self._too_late(question), ctx)
-        elif isinstance(question, _Gathering):
-            self._gather(number, question, ctx)
+    def _proceed(self, number: int, ctx: Context) -> None:
+        pending = self._pending[number]
+        if ctx.now >= pending.deadline:
+            self._fail(number, self._too_late(pending), ctx)
+        elif isinstance(pending, _PendingListing):
+            self._gather(number, pending, ctx)
         else:
-            self._put(number, question, ctx)
+            self._put(number, pending, ctx)
 
-    def _put(self, number: int, question: _Question, ctx: Context) -> None:
-        route = question.link.route()
+    def _put(self, number: int, pending: _PendingRequest, ctx: Context) -> None:
+        route = pending.discovery.route()
         if route is None:
             if self._leadership.answered:
-                question.link.mark_unknown(ctx)
-            self._again(number, backoff_ms(question.attempt, ctx), ctx)
+                pending.discovery.mark_unknown(ctx)
+            self._again(number, backoff_ms(pending.attempt, ctx), ctx)
             return
-        question.attempt += 1
-        question.unheard = question.unheard or question.out is not None
-        question.out = route.to
-        request = msgspec.structs.replace(question.command.request, id=number, leader_epoch=route.epoch)
+        pending.attempt += 1
+        pending.outcome_unknown = pending.outcome_unknown or pending.awaited_node is not None
+        pending.awaited_node = route.to
+        request = msgspec.structs.replace(pending.command.request, id=number, leader_epoch=route.epoch)
         ctx.send(route.to, request)
         self._again(number, ANSWER_MS, ctx)
 
-    def _gather(self, number: int, gathering: _Gathering, ctx: Context) -> None:
+    def _gather(self, number: int, gathering: _PendingListing, ctx: Context) -> None:
         topic = internal_topic(GROUP_OFFSETS)
-        assert topic is not None, "it is one of ours"
+        assert topic is not None, "the name belongs to an internal topic"
         brokers = self._leadership.brokers
         for broker in sorted(brokers):
-            if brokers[broker] not in gathering.heard:
+            if brokers[broker] not in gathering.listings:
                 command = gathering.command
                 ctx.send(address(brokers[broker], topic.actor), ListGroups(number, command.states, command.kinds))
         gathering.attempt += 1
         self._again(number, backoff_ms(gathering.attempt + 2, ctx), ctx)
 
     def _again(self, number: int, delay_ms: int, ctx: Context) -> None:
-        left = max(0, self._questions[number].deadline - ctx.now)
+        left = max(0, self._pending[number].deadline - ctx.now)
         ctx.set_timer(CoordinatorRequestDue(number), min(delay_ms, left))
 
     # --- Outcomes ---
 
     def _over(self, number: int, ctx: Context) -> None:
-        del self._questions[number]
+        del self._pending[number]
         ctx.cancel_timer(CoordinatorRequestDue(number))
 
     def _fail(self, number: int, failure: Failure, ctx: Context) -> None:
-        token = self._questions[number].command.token
+        token = self._pending[number].command.token
         self._over(number, ctx)
         self._callbacks.failed(token, failure)
 
-    def _too_late(self, question: _Question | _Gathering) -> Failure:
+    def _too_late(self, pending: _PendingRequest | _PendingListing) -> Failure:
         if not self._leadership.answered:
             return self._leadership.unreachable()
-        if isinstance(question, _Gathering):
+        if isinstance(pending, _PendingListing):
             return Failure(Why.TIMED_OUT, "not every broker listed its groups in time: try again")
-        group = question.command.request.group
+        group = pending.command.request.group
         return Failure(
             Why.TIMED_OUT, f"the coordinator of group {group} did not answer in time: are enough brokers up?"
         )

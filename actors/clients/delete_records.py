@@ -81,7 +81,7 @@ class DeletionRequests:
         self._callbacks = callbacks
         self._lookup = lookup  # shared with other users; its owner calls `poll` after every input
         self._commands: dict[_Command, None] = {}
-        self._flights: dict[int, dict[Partition, _Wanted]] = {}
+        self._in_flight: dict[int, dict[Partition, _Wanted]] = {}
         self._due_at = Millis(0)  # no partition and no command is due before this time
         self._next_id = 0
 
@@ -136,7 +136,7 @@ class DeletionRequests:
         matched by partition.
         """
         if not self._commands:
-            self._flights.clear()
+            self._in_flight.clear()
             return
         if ctx.now < self._due_at:
             return
@@ -160,7 +160,7 @@ class DeletionRequests:
                 times.append(wanted.next_at)
         for (to, _), asked_of in requests.items():
             self._next_id += 1
-            self._flights[self._next_id] = {asked.partition: wanted for wanted, asked in asked_of}
+            self._in_flight[self._next_id] = {asked.partition: wanted for wanted, asked in asked_of}
             ctx.send(to, DeleteRecords(self._next_id, ANSWER_MS, [asked for _, asked in asked_of]))
         if times:
             self._wake(min(times), ctx)
@@ -194,7 +194,7 @@ class DeletionRequests:
     def drain(self, answer: OffsetLookupResult) -> None:
         """Handle the end offset of a partition. `poll` then sends the request to delete the records below it."""
         wanted = answer.query.owner
-        assert isinstance(wanted, _Wanted), "nobody else asks so"
+        assert isinstance(wanted, _Wanted), "only a deletion looks up offsets here"
         if answer.found is not None:
             wanted.offset = answer.found.offset
             self._due_at = Millis(0)
@@ -203,13 +203,13 @@ class DeletionRequests:
 
     def on_deleted(self, message: RecordsDeleted, ctx: Context) -> None:
         """Handle the results for some partitions of a request."""
-        flight = self._flights.get(message.id, {})
+        flight = self._in_flight.get(message.id, {})
         for answer in message.partitions:
             wanted = flight.pop(answer.partition, None)
             if wanted is not None and wanted.partition == answer.partition and wanted in wanted.owner.left:
                 self._take(wanted, answer, ctx)
         if not flight:
-            self._flights.pop(message.id, None)
+            self._in_flight.pop(message.id, None)
 
     def _take(self, wanted: _Wanted, answer: DeletedPartition, ctx: Context) -> None:
         owner, command = wanted.owner, wanted.owner.command

@@ -34,17 +34,17 @@ class GroupConsumerActor(ConsumerActor):
         planner: Callable[[PlanTask], Plan] | None = None,
     ) -> None:
         super().__init__(bootstrap, callbacks, settings)
-        self.reading = ConsumerCoordinator(group, self.leadership, callbacks, self.assign, planner)
+        self.coordinator = ConsumerCoordinator(group, self.leadership, callbacks, self.assign, planner)
         self._close: Close | None = None  # None: the application has not closed the consumer
 
     def on_start(self, ctx: Context) -> None:
         super().on_start(ctx)
-        self.reading.start(ctx)
+        self.coordinator.start(ctx)
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
         if self._closed:
             return
-        reading = self.reading
+        reading = self.coordinator
         match message:
             case GroupReply():
                 reading.on_message(message, ctx)
@@ -78,25 +78,25 @@ class GroupConsumerActor(ConsumerActor):
     def on_timer(self, timer: Timer, ctx: Context) -> None:
         if self._closed:
             return
-        if not self.reading.on_timer(timer, ctx):
+        if not self.coordinator.on_timer(timer, ctx):
             super().on_timer(timer, ctx)
         self._settle(ctx.me, ctx)
 
     def _seek(self, topic: str, index: int, start: Start, generation: int, ctx: Context) -> None:
-        self.reading.on_seek(topic, index, start, generation)
+        self.coordinator.on_seek(topic, index, start, generation)
         super()._seek(topic, index, start, generation, ctx)
 
     def _moved(self, partitions: list[Partition], ctx: Context) -> None:
         super()._moved(partitions, ctx)
-        self.reading.on_leadership_change(partitions, ctx)
+        self.coordinator.on_leadership_change(partitions, ctx)
 
     def _beyond(self, reader: _Reader, partitions: int, ctx: Context) -> None:
         """The coordinator already knows the added partition, and this client does not yet: fetch newer metadata."""
         self.leadership.refresh(ctx)
 
     def _settle(self, sender: Address, ctx: Context) -> None:
-        self.reading.settle(ctx)
-        if self._close is not None and self.reading.over:
+        self.coordinator.settle(ctx)
+        if self._close is not None and self.coordinator.has_left:
             super().on_message(sender, self._close, ctx)
         else:
             self._pump(ctx)

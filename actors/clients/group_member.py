@@ -132,19 +132,19 @@ class GroupMember:
         self.names: dict[TopicId, str] = {}  # the names of all topics that were assigned, by id
         self._callbacks = callbacks
         self._planner = planner
-        self._in = False  # is a member, or is joining
+        self._is_member = False  # is a member, or is joining
         self._leaving_until: Millis | None = None  # None: the member is not leaving
         self._topics: list[str] = []
         self._pattern = ""
         self._target: dict[Partition, None] = {}  # the assignment by the coordinator
         self._releasing: dict[Partition, None] = {}  # owned partitions that the application is giving up
         self._sequence = 0
-        self._beat = 0  # the number of the newest heartbeat
-        self._out = False  # whether the newest heartbeat is still unanswered
-        self._heard = -1  # the number of the newest heartbeat that was answered
-        self._said_at = Millis(0)
-        self._waits = False  # whether the coordinator may hold the newest heartbeat
-        self._news = True  # the subscription or the owned partitions have changed since the last confirmation
+        self._heartbeat_id = 0  # the number of the newest heartbeat
+        self._heartbeat_in_flight = False  # whether the newest heartbeat is still unanswered
+        self._answered_heartbeat_id = -1  # the number of the newest heartbeat that was answered
+        self._heartbeat_sent_at = Millis(0)
+        self._heartbeat_may_wait = False  # whether the coordinator may hold the newest heartbeat
+        self._has_changes = True  # the subscription or the owned partitions have changed since the last confirmation
         self._plan: Plan | None = None  # repeated until the coordinator confirms it
         self._attempt = 0
         # Since when another member uses our static name, as (leader epoch, time).
@@ -155,7 +155,7 @@ class GroupMember:
     @property
     def is_member(self) -> bool:
         """Whether the coordinator counts this client as a member, as far as the client knows."""
-        return self._in and self.epoch > JOINING
+        return self._is_member and self.epoch > JOINING
 
     def subscribe(self, topics: Sequence[str], pattern: str, ctx: Context) -> None:
         """Subscribe to these topics, and to those that match the regular expression ("": none). Join the group if
@@ -165,9 +165,9 @@ class GroupMember:
         if not self.member:
             self.member = f"{ctx.random.getrandbits(128):032x}"
             self.link.start(ctx)
-        self._in = True
+        self._is_member = True
         self._leaving_until = None
-        self._news = True
+        self._has_changes = True
         self._heartbeat(ctx)
 
     def released(self, partitions: Sequence[Partition], ctx: Context) -> None:
@@ -175,8 +175,8 @@ class GroupMember:
         for partition in partitions:
             if self._releasing.pop(partition, False) is None:
                 del self.owned[partition]
-                self._news = True
-        if self._in and not self._releasing and self._news:
+                self._has_changes = True
+        if self._is_member and not self._releasing and self._has_changes:
             self._reconcile(ctx)  # take partitions that were assigned again in the meantime
             self._heartbeat(ctx)
 
@@ -189,8 +189,8 @@ class GroupMember:
         self.owned.clear()
         self._target.clear()
         self._releasing.clear()
-        if not self._in or (self.epoch == JOINING and self._beat == 0):
-            self._in = False
+        if not self._is_member or (self.epoch == JOINING and self._heartbeat_id == 0):
+            self._is_member = False
             self._callbacks.left(ctx)
             return
         self._leaving_until = Millis(ctx.now + timeout_ms)
@@ -214,7 +214,7 @@ class GroupMember:
 
     def heartbeat_now(self, ctx: Context) -> None:
         """The coordinator may have changed: send a heartbeat at once, and retry soon while the new one loads."""
-        if self._in:
+        if self._is_member:
             self._attempt = 0
             self._heartbeat(ctx)
 
@@ -222,8 +222,8 @@ class GroupMember:
         """Handle a timer; return False if it belongs to another object."""
         if not isinstance(timer, HeartbeatDue):
             return False
-        if self._in:
-            if self._out:  # the heartbeat was not answered in time
+        if self._is_member:
+            if self._heartbeat_in_flight:  # the heartbeat was not answered in time
                 self._attempt += 1
                 self.link.mark_unknown(ctx)
             self._heartbeat(ctx)
@@ -238,22 +238,22 @@ class GroupMember:
         route = self.link.route()
         if route is None:
             self.link.mark_unknown(ctx)
-            self._out = False
+            self._heartbeat_in_flight = False
             self._heartbeat_in(backoff_ms(self._attempt, ctx), ctx)
             self._attempt += 1
             return
         settings, leaving = self.settings, self._leaving_until is not None
         # A lost answer may have contained a new member epoch. The coordinator accepts an older epoch only from a member
         # that lists its owned partitions.
-        whole = self._news or self.epoch == JOINING or self._heard != self._beat
+        whole = self._has_changes or self.epoch == JOINING or self._answered_heartbeat_id != self._heartbeat_id
         self._sequence += 1
-        self._beat, self._out, self._said_at = self._sequence, True, ctx.now
+        self._heartbeat_id, self._heartbeat_in_flight, self._heartbeat_sent_at = self._sequence, True, ctx.now
         epoch, wait = self.epoch, settings.wait_ms
         if leaving:
             epoch, wait = (LEAVING_FOR_A_WHILE if settings.instance else LEAVING), 0
         elif whole or self._plan is not None:
             wait = 0  # the answer confirms what the member reports, so it should come at once
-        self._waits = wait > 0
+        self._heartbeat_may_wait = wait > 0
         message = GroupHeartbeat(
             id=self._sequence,
             group=self.link.group,
@@ -274,7 +274,7 @@ class GroupMember:
             grace_ms=settings.grace_ms,
             metadata=settings.metadata if whole else b"",
             plan=self._plan,
-            heard=self._heard,
+            heard=self._answered_heartbeat_id,
         )
         ctx.send(route.to, message)
         self._heartbeat_in(wait + (ANSWER_MS if not leaving else ANSWER_MS // 4), ctx)
@@ -288,15 +288,20 @@ class GroupMember:
 
     def on_answer(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
         """Handle the coordinator's answer to a heartbeat."""
-        if not self._in or not self._out or answer.sequence != self._beat or answer.member != self.member:
+        if (
+            not self._is_member
+            or not self._heartbeat_in_flight
+            or answer.sequence != self._heartbeat_id
+            or answer.member != self.member
+        ):
             return
-        self._out = False
+        self._heartbeat_in_flight = False
         if answer.error in _LATER:
             self._try_later(answer.error, ctx)
         elif self._leaving_until is not None:
             self._gone(ctx)
         elif answer.error is ErrorCode.NONE:
-            self._heard = self._beat
+            self._answered_heartbeat_id = self._heartbeat_id
             self._attempt = 0
             self._unreleased = None
             self._take(answer, ctx)
@@ -306,7 +311,7 @@ class GroupMember:
             self._heartbeat_in(backoff_ms(self._attempt, ctx), ctx)
             self._attempt += 1
         else:
-            self._in = False
+            self._is_member = False
             ctx.cancel_timer(HeartbeatDue())
             self._lose(answer.reason, ctx)
             sentence = answer.reason or f"group {self.link.group} refused this member: {answer.error.name}"
@@ -328,11 +333,11 @@ class GroupMember:
 
     def _take(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
         news = answer.member_epoch != self.epoch or answer.assigned is not None or answer.task is not None
-        self._news, self._plan = False, None  # the coordinator has confirmed both
+        self._has_changes, self._plan = False, None  # the coordinator has confirmed both
         if (
             answer.session_ms > 0
-        ):  # the session starts when the coordinator receives the heartbeat, which is later than `_said_at`
-            self._callbacks.session_renewed(answer.session_ms - (ctx.now - self._said_at), ctx)
+        ):  # the session starts when the coordinator receives the heartbeat, which is later than `_heartbeat_sent_at`
+            self._callbacks.session_renewed(answer.session_ms - (ctx.now - self._heartbeat_sent_at), ctx)
         self.epoch = answer.member_epoch
         self.names.update((name.id, name.name) for name in answer.topics)
         if answer.task is not None and self._planner is not None:
@@ -340,8 +345,8 @@ class GroupMember:
         if answer.assigned is not None:
             self._target = {Partition(of.topic, index): None for of in answer.assigned for index in of.partitions}
             self._reconcile(ctx)
-        hasty = self._waits and ctx.now - self._said_at < BRISK_MS
-        if self._news or self._plan is not None or news or not hasty:
+        hasty = self._heartbeat_may_wait and ctx.now - self._heartbeat_sent_at < BRISK_MS
+        if self._has_changes or self._plan is not None or news or not hasty:
             self._heartbeat(ctx)
         else:
             self._heartbeat_in(BRISK_MS, ctx)
@@ -352,7 +357,7 @@ class GroupMember:
         spare = [partition for partition in self.owned if partition not in self._target | self._releasing]
         if gained:
             self.owned.update(dict.fromkeys(gained))
-            self._news = True
+            self._has_changes = True
             self._callbacks.assigned(gained, ctx)
         if spare:
             self._releasing.update(dict.fromkeys(spare))
@@ -361,7 +366,7 @@ class GroupMember:
     def _expelled(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
         """The coordinator has removed this member: join again under the same member id."""
         self.epoch = JOINING
-        self._news = True
+        self._has_changes = True
         self._plan = None
         self._lose(answer.reason or answer.error.name, ctx)
         self._heartbeat(ctx)
@@ -376,8 +381,8 @@ class GroupMember:
             self._callbacks.lost(owned, reason, ctx)
 
     def _gone(self, ctx: Context) -> None:
-        self._in = False
-        self._out = False
+        self._is_member = False
+        self._heartbeat_in_flight = False
         self._leaving_until = None
         self.epoch = JOINING
         ctx.cancel_timer(HeartbeatDue())

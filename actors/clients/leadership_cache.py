@@ -108,18 +108,18 @@ class LeadershipCache:
         self.controller_epoch = -1
         self.answered = False  # whether any broker has ever answered
         self.why_silent = ""  # a sentence for users if a node runs another release, or its port is a wrong one
-        self._everything = everything
+        self._all_topics = everything
         self._wanted: dict[str, None] = {}
-        self._gone: set[TopicId] = set()
-        self._asked: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
-        self._told: set[str] = set()  # topics about which a broker has answered
+        self._deleted_topics: set[TopicId] = set()
+        self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
+        self._answered_topics: set[str] = set()  # topics about which a broker has answered
         self._target = -1  # the newest metadata offset that was seen in a message
-        self._flight: FetchLeadership | None = None
-        self._due = False  # the timer for the next request is set
+        self._request_id: FetchLeadership | None = None
+        self._timer_set = False  # the timer for the next request is set
         self._attempt = 0
         self._asking_since = 0  # the first of the requests for which one answer is enough
-        self._silence = SILENCE_MS
-        self._turn = 0
+        self._silence_ms = SILENCE_MS
+        self._address_index = 0
         self._next_id = 0
 
     # --- Requests of the owner ---
@@ -127,7 +127,7 @@ class LeadershipCache:
     def start(self, ctx: Context) -> None:
         """Start: ask the first broker at once."""
         self._next_id = ctx.random.getrandbits(40)
-        self._turn = ctx.random.randrange(len(self.bootstrap))
+        self._address_index = ctx.random.randrange(len(self.bootstrap))
         self._ask(ctx)
 
     def want(self, topic: str, ctx: Context) -> None:
@@ -136,7 +136,7 @@ class LeadershipCache:
 
     def want_all(self, topics: Collection[str], ctx: Context) -> None:
         """Follow several topics, with one request."""
-        asking = self._flight is not None or self._due
+        asking = self._request_id is not None or self._timer_set
         unknown = [topic for topic in topics if topic not in self.topics]
         ask = any(topic not in self._wanted or not asking for topic in unknown)
         self._wanted.update(dict.fromkeys(topics))
@@ -145,7 +145,7 @@ class LeadershipCache:
 
     def answered_about(self, topic: str) -> bool:
         """Whether a broker has answered about this topic. If the topic is still unknown then, it does not exist."""
-        return topic in self._told or topic in self.topics
+        return topic in self._answered_topics or topic in self.topics
 
     def unreachable(self) -> Failure:
         """Return the failure to report when no broker has answered."""
@@ -159,7 +159,7 @@ class LeadershipCache:
 
     def refresh(self, ctx: Context, within_ms: int = JITTER_MS) -> None:
         """The cached metadata has proved outdated: ask soon, unless a request is already outstanding."""
-        if self._flight is None and not self._due:
+        if self._request_id is None and not self._timer_set:
             self._ask_in(ctx.random.randint(0, within_ms), ctx)
 
     def route(self, partition: Partition) -> Route | None:
@@ -171,8 +171,8 @@ class LeadershipCache:
     def any_broker(self) -> Address:
         """Return the next broker in turn, from the known brokers and the bootstrap endpoints."""
         endpoints = list(dict.fromkeys([*(self.brokers[b] for b in sorted(self.brokers)), *self.bootstrap]))
-        self._turn += 1
-        return address(endpoints[self._turn % len(endpoints)], "broker")
+        self._address_index += 1
+        return address(endpoints[self._address_index % len(endpoints)], "broker")
 
     def any_controller(self, attempt: int) -> Address | None:
         """Return the active controller at the first attempt, then the others in turn; None while none is known."""
@@ -205,13 +205,13 @@ class LeadershipCache:
     def on_timer(self, timer: Timer, ctx: Context) -> bool:
         """Handle a timer; return False if it belongs to another object."""
         if isinstance(timer, FetchDue):
-            self._due = False
-            self._flight = None
+            self._timer_set = False
+            self._request_id = None
             self._ask(ctx)
             return True
         if isinstance(timer, Silence):
-            self._silence = min(2 * self._silence, MOST_SILENCE_MS)
-            ctx.set_timer(Silence(), self._silence + ctx.random.randint(0, JITTER_MS))
+            self._silence_ms = min(2 * self._silence_ms, MOST_SILENCE_MS)
+            ctx.set_timer(Silence(), self._silence_ms + ctx.random.randint(0, JITTER_MS))
             self.refresh(ctx)
             return True
         return False
@@ -222,42 +222,42 @@ class LeadershipCache:
         self._next_id += 1
         if self._attempt == 0:
             self._asking_since = self._next_id
-            self._asked.clear()
-        topics = None if self._everything else list(self._wanted)
-        self._asked[self._next_id] = topics or []
-        self._flight = FetchLeadership(self._next_id, topics)
-        ctx.send(self.any_broker(), self._flight)
+            self._requested_topics.clear()
+        topics = None if self._all_topics else list(self._wanted)
+        self._requested_topics[self._next_id] = topics or []
+        self._request_id = FetchLeadership(self._next_id, topics)
+        ctx.send(self.any_broker(), self._request_id)
         # If this broker does not answer, the timer asks the next one. A late answer still counts.
         self._ask_in(backoff_ms(self._attempt, ctx, most=UNANSWERED_MAX_MS), ctx)
         self._attempt += 1
 
     def _ask_in(self, delay_ms: int, ctx: Context) -> None:
-        self._due = True
+        self._timer_set = True
         ctx.set_timer(FetchDue(), delay_ms)
 
     def _on_digest(self, digest: Leadership, ctx: Context) -> list[Partition]:
         if digest.error is not ErrorCode.NONE or self._foreign(digest.cluster_id):
             return []
         self.answered = True
-        self._told.update(self._asked.get(digest.id, ()))
+        self._answered_topics.update(self._requested_topics.get(digest.id, ()))
         moved = self._merge(digest.brokers, digest.topics, digest.leaders, digest.offset >= self.offset)
         if digest.offset >= self.offset:
             self.offset = digest.offset
             self.controllers = {place.broker: place.endpoint for place in digest.controllers} or self.controllers
             self.controller = digest.controller
             self.broadcasts = list(digest.broadcasts) or self.broadcasts
-            if self._flight is not None and self._flight.id == digest.id and digest.offset >= self._target:
-                moved += self._forget_unlisted(digest, self._flight.topics)
-        if self._flight is None or not self._asking_since <= digest.id <= self._flight.id:
+            if self._request_id is not None and self._request_id.id == digest.id and digest.offset >= self._target:
+                moved += self._forget_unlisted(digest, self._request_id.topics)
+        if self._request_id is None or not self._asking_since <= digest.id <= self._request_id.id:
             return moved
-        self._flight = None
+        self._request_id = None
         if self.offset >= self._target and all(topic in self.topics for topic in self._wanted):
-            self._due = False
+            self._timer_set = False
             self._attempt = 0
             ctx.cancel_timer(FetchDue())
         else:
             self._ask_in(backoff_ms(self._attempt, ctx), ctx)
-        ctx.set_timer(Silence(), self._silence + ctx.random.randint(0, JITTER_MS))
+        ctx.set_timer(Silence(), self._silence_ms + ctx.random.randint(0, JITTER_MS))
         return moved
 
     def _forget_unlisted(self, digest: Leadership, asked: Iterable[str] | None) -> list[Partition]:
@@ -280,9 +280,9 @@ class LeadershipCache:
         if not self.answered:
             return []  # the first digest gives the offset at which the client starts to follow broadcasts
         # The cluster is active again, so a broker may answer now.
-        if self._silence > SILENCE_MS and self._flight is not None:
+        if self._silence_ms > SILENCE_MS and self._request_id is not None:
             self._ask_in(ctx.random.randint(0, JITTER_MS), ctx)
-        self._silence = SILENCE_MS
+        self._silence_ms = SILENCE_MS
         ctx.set_timer(Silence(), SILENCE_MS + ctx.random.randint(0, JITTER_MS))
         other = self.controller_epoch not in (-1, update.controller_epoch)
         self.controller_epoch = update.controller_epoch
@@ -320,7 +320,7 @@ class LeadershipCache:
                 self.brokers[place.broker] = place.endpoint
         for topic in topics:
             known = self.topics.get(topic.name)
-            if topic.id in self._gone or (known is not None and known.id != topic.id and not current):
+            if topic.id in self._deleted_topics or (known is not None and known.id != topic.id and not current):
                 continue
             if known is not None and known.id != topic.id:
                 moved += self._forget(known.id)
@@ -332,13 +332,13 @@ class LeadershipCache:
 
     def _lead(self, news: PartitionLeader) -> bool:
         known = self.leaders.get(news.partition, NOBODY)
-        if news.leader_epoch <= known.epoch or news.partition.topic in self._gone:
+        if news.leader_epoch <= known.epoch or news.partition.topic in self._deleted_topics:
             return False
         self.leaders[news.partition] = Leader(news.leader, news.leader_epoch)
         return True
 
     def _forget(self, topic: TopicId) -> list[Partition]:
-        self._gone.add(topic)
+        self._deleted_topics.add(topic)
         for name in [name for name, known in self.topics.items() if known.id == topic]:
             del self.topics[name]
         moved = [partition for partition in self.leaders if partition.topic == topic]
@@ -348,4 +348,4 @@ class LeadershipCache:
 
     def was_deleted(self, topic: TopicId) -> bool:
         """Whether the topic is known to be deleted."""
-        return topic in self._gone
+        return topic in self._deleted_topics

@@ -46,10 +46,10 @@ KNOWN_LINES = 1_000  # how many events of a node's earlier starts are remembered
 
 
 class ClusterDescribed(NamedTuple):
-    """The cluster's metadata as of `picture.offset`."""
+    """The cluster's metadata as of `description.offset`."""
 
     at: Millis
-    picture: Described
+    description: Described
 
 
 class LeadersChanged(NamedTuple):
@@ -129,11 +129,11 @@ class _Node:
     """The requests to one node, and the position up to which the observer has read its events and metrics."""
 
     def __init__(self) -> None:
-        self.events_life = Incarnation(0)
+        self.events_incarnation = Incarnation(0)
         self.events_after = -1
         self.events_asked = -1  # the id of the request that the node holds; -1: none
         self.known: OrderedDict[bytes, None] = OrderedDict()
-        self.measure_life = Incarnation(0)
+        self.measure_incarnation = Incarnation(0)
         self.moment = 0
         self.gone = False  # the node has failed and has not answered since
         self.measure_asked: tuple[int, Millis] | None = None  # the id of the unanswered request, and when it was sent
@@ -148,13 +148,13 @@ class ObserverActor(Actor):
         self._measure_ms = measure_ms
         self._nodes: dict[str, _Node] = {}  # by endpoint
         self._next_id = 0
-        self._places: EndpointsKnown | None = None  # as last reported
+        self._endpoints: EndpointsKnown | None = None  # as last reported
         self._offset = -1  # the metadata offset of the newest description
         self._target = 0  # the newest metadata offset that was seen
-        self._looking = -1  # the id of the unanswered request for a description; -1: none
-        self._looked_at = ""  # the endpoint that was asked last
-        self._look_timer = False  # whether the timer is set: no request is sent before it fires
-        self._look_wanted = True
+        self._describe_id = -1  # the id of the unanswered request for a description; -1: none
+        self._describe_endpoint = ""  # the endpoint that was asked last
+        self._describe_timer_set = False  # whether the timer is set: no request is sent before it fires
+        self._describe_wanted = True
 
     def on_start(self, ctx: Context) -> None:
         self._next_id = ctx.random.getrandbits(40)
@@ -168,7 +168,7 @@ class ObserverActor(Actor):
             case EventsFetched():
                 self._on_events(node_of(sender), message, ctx)
             case Described():
-                self._on_picture(message, ctx)
+                self._on_description(message, ctx)
             case Leadership() | LeadershipUpdate():
                 self._on_leadership(message, ctx)
             case Reborn():
@@ -194,8 +194,8 @@ class ObserverActor(Actor):
             case EventsTimer(endpoint=endpoint) if endpoint in self._nodes:
                 self._ask_for_events(endpoint, self._nodes[endpoint], ctx)
             case DescribeTimer():
-                self._look_timer = False
-                self._look_wanted = self._look_wanted or self._looking != -1
+                self._describe_timer_set = False
+                self._describe_wanted = self._describe_wanted or self._describe_id != -1
                 self._look(ctx)
             case _:
                 pass
@@ -213,8 +213,8 @@ class ObserverActor(Actor):
         if leaders:
             self._callbacks.fact(LeadersChanged(ctx.now, known.controller, known.controller_epoch, leaders))
         places = EndpointsKnown(ctx.now, known.cluster_id, dict(known.brokers), dict(known.controllers))
-        if known.answered and (self._places is None or places[1:] != self._places[1:]):
-            self._places = places
+        if known.answered and (self._endpoints is None or places[1:] != self._endpoints[1:]):
+            self._endpoints = places
             self._callbacks.fact(places)
         for endpoint in sorted({*known.brokers.values(), *known.controllers.values()} - self._nodes.keys()):
             self._nodes[endpoint] = _Node()
@@ -230,16 +230,16 @@ class ObserverActor(Actor):
         node.events_asked = -1
         ctx.set_timer(EventsTimer(endpoint), AGAIN_MS)
         self._callbacks.fact(NodeDied(ctx.now, endpoint))
-        if self._looking != -1 and self._looked_at == endpoint:
-            self._looking = -1
-            self._look_wanted = True
+        if self._describe_id != -1 and self._describe_endpoint == endpoint:
+            self._describe_id = -1
+            self._describe_wanted = True
             self._look_again_in(0, ctx)
 
     # --- Events ---
 
     def _ask_for_events(self, endpoint: str, node: _Node, ctx: Context) -> None:
         node.events_asked = self._id()
-        request = FetchEvents(node.events_asked, node.events_life, node.events_after, WAIT_MS)
+        request = FetchEvents(node.events_asked, node.events_incarnation, node.events_after, WAIT_MS)
         ctx.send(address(endpoint, "events"), request)
         ctx.set_timer(EventsTimer(endpoint), AGAIN_MS if node.gone else WAIT_MS + PATIENCE_MS)
 
@@ -248,7 +248,7 @@ class ObserverActor(Actor):
         if node is None or answer.id != node.events_asked:
             return
         node.gone = False
-        missed, other = 0, answer.life != node.events_life
+        missed, other = 0, answer.life != node.events_incarnation
         if not other:
             missed = answer.first - node.events_after - 1
         lines = [line for line in answer.lines if not (other and line in node.known)]
@@ -256,10 +256,10 @@ class ObserverActor(Actor):
             node.known[line] = None
         while len(node.known) > KNOWN_LINES:
             node.known.popitem(last=False)
-        node.events_life, node.events_after = answer.life, answer.first + len(answer.lines) - 1
+        node.events_incarnation, node.events_after = answer.life, answer.first + len(answer.lines) - 1
         if lines or missed:
             self._callbacks.fact(EventsReported(ctx.now, endpoint, lines, missed))
-            self._look_wanted = True
+            self._describe_wanted = True
         self._ask_for_events(endpoint, node, ctx)
         self._look(ctx)
 
@@ -273,7 +273,7 @@ class ObserverActor(Actor):
             if node.measure_asked is not None and ctx.now - node.measure_asked[1] < PATIENCE_MS:
                 continue
             node.measure_asked = (self._id(), ctx.now)
-            ctx.send(address(endpoint, "broker"), Measure(self._next_id, node.measure_life, node.moment))
+            ctx.send(address(endpoint, "broker"), Measure(self._next_id, node.measure_incarnation, node.moment))
 
     def _on_measured(self, endpoint: str, answer: Measured, ctx: Context) -> None:
         node = self._nodes.get(endpoint)
@@ -281,7 +281,7 @@ class ObserverActor(Actor):
             return
         node.gone = False
         node.measure_asked = None
-        node.measure_life, node.moment = answer.life, answer.moment
+        node.measure_incarnation, node.moment = answer.life, answer.moment
         self._callbacks.fact(MetricsReported(ctx.now, endpoint, answer))
         self._hear_of(answer.metadata_offset, ctx)
 
@@ -293,26 +293,26 @@ class ObserverActor(Actor):
 
     def _look(self, ctx: Context) -> None:
         """Ask for a description if there is newer metadata and the pause after the last one is over."""
-        if self._look_timer or not (self._look_wanted or self._offset < self._target):
+        if self._describe_timer_set or not (self._describe_wanted or self._offset < self._target):
             return
-        self._look_wanted = False
-        self._looking = self._id()
+        self._describe_wanted = False
+        self._describe_id = self._id()
         living = [place for place in self.leadership.brokers.values() if place in self._nodes]
-        living = sorted(place for place in living if not self._nodes[place].gone and place != self._looked_at)
+        living = sorted(place for place in living if not self._nodes[place].gone and place != self._describe_endpoint)
         to = address(ctx.random.choice(living), "broker") if living else self.leadership.any_broker()
-        self._looked_at = node_of(to)
-        ctx.send(to, Describe(self._looking))
+        self._describe_endpoint = node_of(to)
+        ctx.send(to, Describe(self._describe_id))
         self._look_again_in(LOOK_PATIENCE_MS, ctx)
 
     def _look_again_in(self, delay_ms: int, ctx: Context) -> None:
-        self._look_timer = True
+        self._describe_timer_set = True
         ctx.set_timer(DescribeTimer(), delay_ms)
 
-    def _on_picture(self, picture: Described, ctx: Context) -> None:
-        if picture.id != self._looking:
+    def _on_description(self, description: Described, ctx: Context) -> None:
+        if description.id != self._describe_id:
             return
-        self._looking = -1
+        self._describe_id = -1
         self._look_again_in(LOOK_MS, ctx)
-        if picture.error is ErrorCode.NONE and picture.offset > self._offset:
-            self._offset = picture.offset
-            self._callbacks.fact(ClusterDescribed(ctx.now, picture))
+        if description.error is ErrorCode.NONE and description.offset > self._offset:
+            self._offset = description.offset
+            self._callbacks.fact(ClusterDescribed(ctx.now, description))

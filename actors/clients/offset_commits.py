@@ -41,7 +41,7 @@ class _Commit:
         self.token = token  # None: the application does not ask for the result
         self.offsets = offsets
         self.deadline = deadline
-        self.then = then  # partitions to release after this commit
+        self.release_after = then  # partitions to release after this commit
         self.number = 0  # the id of the outstanding request; 0: none
         self.attempt = 0
 
@@ -59,19 +59,19 @@ class OffsetCommitQueue:
         verdict: Callable[[object, Failure | None], None],
     ) -> None:
         self._member = member
-        self._link = link
+        self._discovery = link
         self._name = name
         self._verdict = verdict
         self._waiting: deque[_Commit] = deque()
-        self._number = 0
-        self._again_at = Millis(0)  # when to repeat the outstanding commit
+        self._last_id = 0
+        self._retry_at = Millis(0)  # when to repeat the outstanding commit
 
     def __len__(self) -> int:
         return len(self._waiting)
 
     def start(self, ctx: Context) -> None:
         """Choose the first request id. The owner calls this from its `on_start`."""
-        self._number = ctx.random.getrandbits(40)
+        self._last_id = ctx.random.getrandbits(40)
 
     def add(
         self, token: object, offsets: Positions, timeout_ms: int, ctx: Context, then: Sequence[Partition] = ()
@@ -102,12 +102,12 @@ class OffsetCommitQueue:
             ctx.cancel_timer(CommitDue())
             return
         commit = self._waiting[0]
-        if commit.attempt and ctx.now < self._again_at:
+        if commit.attempt and ctx.now < self._retry_at:
             return
-        self._number += 1
+        self._last_id += 1
         offsets = [NewOffset(partition, offset, -1, note) for partition, (offset, note) in commit.offsets.items()]
-        sent = self._member.commit(self._number, offsets, ctx)
-        commit.number = self._number if sent else 0
+        sent = self._member.commit(self._last_id, offsets, ctx)
+        commit.number = self._last_id if sent else 0
         commit.attempt += 1
         self._wait(ANSWER_MS if sent else backoff_ms(commit.attempt, ctx), ctx)
 
@@ -120,7 +120,7 @@ class OffsetCommitQueue:
             self._settle(self._partial(answer), ctx)
         elif answer.error.retriable or answer.error is ErrorCode.STALE_MEMBER_EPOCH:
             if answer.error not in {ErrorCode.STALE_MEMBER_EPOCH, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}:
-                self._link.mark_unknown(ctx)
+                self._discovery.mark_unknown(ctx)
             commit.number = 0
             self._wait(backoff_ms(commit.attempt, ctx), ctx)
             return
@@ -139,14 +139,14 @@ class OffsetCommitQueue:
 
     def _wait(self, delay_ms: int, ctx: Context) -> None:
         left = max(0, self._waiting[0].deadline - ctx.now)
-        self._again_at = Millis(ctx.now + delay_ms)
+        self._retry_at = Millis(ctx.now + delay_ms)
         ctx.set_timer(CommitDue(), min(delay_ms, left))
 
     def _settle(self, failure: Failure | None, ctx: Context) -> None:
         commit = self._waiting.popleft()
         self._tell(commit, failure)
-        if commit.then:
-            self._member.released(commit.then, ctx)
+        if commit.release_after:
+            self._member.released(commit.release_after, ctx)
 
     def _tell(self, commit: _Commit, failure: Failure | None) -> None:
         if commit.token is not None:

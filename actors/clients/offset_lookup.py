@@ -70,7 +70,7 @@ class OffsetLookup:
         self._leadership = leadership
         self._timeout_ms = request_timeout_ms
         self._queries: dict[object, dict[OffsetLookupRequest, None]] = {}  # by owner
-        self._flights: dict[int, list[OffsetLookupRequest]] = {}
+        self._in_flight: dict[int, list[OffsetLookupRequest]] = {}
         self._due_at = Millis(0)  # no query is due before this time
         self._next_id = 0
 
@@ -106,7 +106,7 @@ class OffsetLookup:
     def poll(self, ctx: Context) -> list[OffsetLookupResult]:
         """Send the queries that are due, one request per leader. Return the queries whose time is over."""
         if not self._queries:
-            self._flights.clear()
+            self._in_flight.clear()
             return []
         if ctx.now < self._due_at:
             return []
@@ -127,7 +127,7 @@ class OffsetLookup:
                     times.append(query.known_by)
         for to, (asked, wire) in requests.items():
             self._next_id += 1
-            self._flights[self._next_id] = asked
+            self._in_flight[self._next_id] = asked
             ctx.send(to, FindOffsets(self._next_id, wire))
         for query in late:
             self._drop(query)
@@ -161,7 +161,7 @@ class OffsetLookup:
 
     def on_found(self, message: OffsetsFound, ctx: Context) -> list[OffsetLookupResult]:
         """Handle the answers to queries. A second answer to the same query is ignored."""
-        asked = self._flights.pop(message.id, [])
+        asked = self._in_flight.pop(message.id, [])
         answers: list[OffsetLookupResult] = []
         for query, found in zip(asked, message.offsets, strict=False):  # in the order of the request
             if query.partition != found.partition or query not in self._queries.get(query.owner, ()):

@@ -1,4 +1,4 @@
-"""Answers an application's question for several offsets at once.
+"""Answers an application's request for several offsets at once.
 
 `OffsetQueries` turns a `LookUp` command into single queries of an `OffsetLookup`, and combines their answers into one
 result.
@@ -42,7 +42,7 @@ class OffsetQueries:
         self._lookup = lookup
         self._topic_timeout_ms = topic_timeout_ms  # after this time an unknown partition counts as missing
         self._callbacks = callbacks
-        self._asked: dict[_Asked, None] = {}
+        self._pending: dict[_Asked, None] = {}
 
     def ask(self, command: LookUp, ctx: Context) -> None:
         """Send the queries of a `LookUp` command."""
@@ -50,7 +50,7 @@ class OffsetQueries:
         if not command.queries:
             self._callbacks.offsets(command.token, {})
             return
-        self._asked[asked] = None
+        self._pending[asked] = None
         deadline = Millis(ctx.now + command.timeout_ms)
         known_by = Millis(ctx.now + self._topic_timeout_ms)
         queries = [
@@ -65,23 +65,23 @@ class OffsetQueries:
         asked = query.owner
         if not isinstance(asked, _Asked):
             return False
-        if asked not in self._asked:
+        if asked not in self._pending:
             return True
         if found is None:
             self._lookup.cancel(asked)
-            del self._asked[asked]
+            del self._pending[asked]
             self._callbacks.lookup_failed(asked.token, failure or Failure(Why.REFUSED, "no offset"))
             return True
         asked.found[query.topic, query.index] = (found.offset, found.timestamp)
         asked.left -= 1
         if asked.left == 0:
-            del self._asked[asked]
+            del self._pending[asked]
             self._callbacks.offsets(asked.token, asked.found)
         return True
 
     def close(self, failure: Failure) -> None:
         """Fail all commands that have no result yet."""
-        for asked in [*self._asked]:
+        for asked in [*self._pending]:
             self._lookup.cancel(asked)
             self._callbacks.lookup_failed(asked.token, failure)
-        self._asked.clear()
+        self._pending.clear()

@@ -79,27 +79,27 @@ class PartitionQueue:
         self.topic = topic
         self.partition = partition
         self.accumulator = Accumulator(partition, batch_bytes)
-        self.flying: deque[Batch] = deque()  # ordered by sequence; the first one is never done
+        self.in_flight: deque[Batch] = deque()  # ordered by sequence; the first one is never done
         self.identity: ProducerIdAndEpoch | None = None  # None: take the producer's before sending the next batch
         self.spent_id = -1  # a producer id that this partition must not use again
         self.not_before = Millis(0)
         self.attempt = 0
-        self.complaint: Failure | None = None  # the last retriable error; None: a batch was acknowledged since
+        self.last_error: Failure | None = None  # the last retriable error; None: a batch was acknowledged since
         self._idempotent = idempotent
         self._acks = acks
         self._next_sequence = 0
-        self._proven = False  # whether a batch under the current producer id and epoch was acknowledged
+        self._identity_confirmed = False  # whether a batch under the current producer id and epoch was acknowledged
         self._last_acked = -1
 
     @property
     def busy(self) -> bool:
         """Whether any batch is waiting or in flight."""
-        return bool(self.flying or self.accumulator.waiting)
+        return bool(self.in_flight or self.accumulator.waiting)
 
     @property
     def unanswered(self) -> bool:
         """Whether a request with a batch of this partition is unanswered."""
-        return any(batch.request is not None for batch in self.flying)
+        return any(batch.request is not None for batch in self.in_flight)
 
     # --- Requests ---
 
@@ -109,15 +109,17 @@ class PartitionQueue:
         """
         if now < self.not_before:
             return None
-        for batch in self.flying:
+        for batch in self.in_flight:
             if batch.refusal is not None:
                 return None
             if batch.done or batch.request is not None:
                 continue
-            if batch.hold and batch is not self.flying[0]:
+            if batch.held_back and batch is not self.in_flight[0]:
                 return None
             return batch
-        if self.flying and (not self._idempotent or not self._proven or len(self.flying) >= MAX_IN_FLIGHT):
+        if self.in_flight and (
+            not self._idempotent or not self._identity_confirmed or len(self.in_flight) >= MAX_IN_FLIGHT
+        ):
             return None
         return self.accumulator.waiting[0] if self.accumulator.waiting else None
 
@@ -128,7 +130,7 @@ class PartitionQueue:
     def next_deadline(self, now: Millis) -> Millis | None:
         """Return the next time at which a linger time, a backoff or a deadline ends."""
         waiting = self.accumulator.waiting
-        soonest = self.flying[0].deadline if self.flying else None
+        soonest = self.in_flight[0].deadline if self.in_flight else None
         if waiting:
             first = waiting[0]
             soonest = first.deadline if soonest is None else min(soonest, first.deadline)
@@ -145,27 +147,27 @@ class PartitionQueue:
             self.accumulator.waiting.popleft()
             batch.base_sequence = self._next_sequence
             self._next_sequence = (self._next_sequence + len(batch)) & SEQUENCE_MASK
-            self.flying.append(batch)
-        assert len(self.flying) <= MAX_IN_FLIGHT, f"{len(self.flying)} batches in flight"
+            self.in_flight.append(batch)
+        assert len(self.in_flight) <= MAX_IN_FLIGHT, f"{len(self.in_flight)} batches in flight"
         batch.request = request
         batch.requests.append(request)
         batch.attempts += 1
-        batch.hold = False
-        batch.sent_as_head = batch is self.flying[0]
+        batch.held_back = False
+        batch.sent_as_head = batch is self.in_flight[0]
 
     def reroute(self) -> None:
         """The partition has a new leader: repeat all unacknowledged batches at once."""
         self.not_before = Millis(0)
         self.attempt = 0
-        for batch in self.flying:
+        for batch in self.in_flight:
             if not batch.done:
                 batch.request = None
-                batch.hold = False
+                batch.held_back = False
 
     def request_lost(self, request: int) -> bool:
         """This request was not answered. Return True if a batch has to be sent again."""
         again = False
-        for batch in self.flying:
+        for batch in self.in_flight:
             if batch.request == request and not batch.done:
                 batch.request = None
                 again = True
@@ -175,13 +177,13 @@ class PartitionQueue:
 
     def acknowledged(self, batch: Batch, base_offset: int) -> list[Outcome]:
         """Handle an acknowledgement of any attempt of this batch."""
-        if batch.done or batch not in self.flying:
+        if batch.done or batch not in self.in_flight:
             return []
         batch.done = True
         batch.request = None
         self.attempt = 0
-        self.complaint = None
-        self._proven = True
+        self.last_error = None
+        self._identity_confirmed = True
         self._last_acked = max(self._last_acked, base_offset + len(batch) - 1)
         return [BatchAcked(batch, base_offset), *self._settle()]
 
@@ -195,8 +197,8 @@ class PartitionQueue:
         """The leader lacks the records before this batch, or does not know this producer (any more)."""
         batch.request = None
         fenced = error is ErrorCode.INVALID_PRODUCER_EPOCH
-        if batch is not self.flying[0] or not batch.sent_as_head:
-            batch.hold = True
+        if batch is not self.in_flight[0] or not batch.sent_as_head:
+            batch.held_back = True
             return []
         # The leader has none of the batches in flight. Two cases are no error. With acks=1 a new leader may lack
         # acknowledged records. And retention may have deleted the last record of a producer, after which the leader
@@ -213,9 +215,9 @@ class PartitionQueue:
     def expire(self, now: Millis) -> list[Outcome]:
         """Fail the batches whose deadline has passed."""
         outcomes: list[Outcome] = []
-        while self.flying and self.flying[0].deadline <= now:
-            head = self.flying[0]
-            if any(batch.done for batch in self.flying):
+        while self.in_flight and self.in_flight[0].deadline <= now:
+            head = self.in_flight[0]
+            if any(batch.done for batch in self.in_flight):
                 head.done = True
                 outcomes += [BatchAcked(head, -1), *self._settle()]
             else:
@@ -231,7 +233,7 @@ class PartitionQueue:
         written" into "unknown", so the last attempt is `margin_ms` earlier. If this was that attempt, fail the batches
         whose last attempts would follow within the margin, too.
         """
-        if not self.flying or batch is not self.flying[0] or batch.refusals != batch.attempts:
+        if not self.in_flight or batch is not self.in_flight[0] or batch.refusals != batch.attempts:
             return []
         if now < batch.deadline - margin_ms:
             self.not_before = Millis(min(self.not_before, batch.deadline - margin_ms))
@@ -242,8 +244,8 @@ class PartitionQueue:
     def fail_all(self, failure: Failure) -> list[Outcome]:
         """Fail all batches: with this failure, or with an unknown outcome if those in flight may have been written."""
         flying = Failure(Why.UNKNOWN_OUTCOME, failure.sentence, failure.error)
-        if self.complaint is not None and all(batch.refusals == batch.attempts for batch in self.flying):
-            flying = failure._replace(sentence=f"{failure.sentence}; {self._not_written(self.complaint).sentence}")
+        if self.last_error is not None and all(batch.refusals == batch.attempts for batch in self.in_flight):
+            flying = failure._replace(sentence=f"{failure.sentence}; {self._not_written(self.last_error).sentence}")
         outcomes = self._fail_flying(flying, new_id=False)
         outcomes += [BatchFailed(batch, failure) for batch in self.accumulator.waiting]
         self.accumulator.waiting.clear()
@@ -256,7 +258,7 @@ class PartitionQueue:
         certainly not written.
         """
         place = f"{self.topic}-{self.partition.index}"
-        complaint = batch.complaint
+        complaint = batch.last_error
         if complaint is not None and batch.refusals == batch.attempts:
             return self._not_written(complaint)
         why = "" if complaint is None else f" (the last answer was: {complaint.sentence})"
@@ -277,20 +279,20 @@ class PartitionQueue:
                 Why.UNKNOWN_OUTCOME,
                 f"records for {place} were sent, but not acknowledged in time: they may have been written",
             )
-        if self.complaint is not None and self.complaint.error in _LASTING:
-            return self._not_written(self.complaint)
+        if self.last_error is not None and self.last_error.error in _LASTING:
+            return self._not_written(self.last_error)
         sentence = f"{place} had no leader that took the records in time; they were not written: are its brokers up?"
         return Failure(Why.TIMED_OUT, sentence)
 
     def _settle(self) -> list[Outcome]:
         """Remove completed batches from the front. If one was refused, restart the sequences for those behind it."""
         outcomes: list[Outcome] = []
-        while self.flying:
-            head = self.flying[0]
+        while self.in_flight:
+            head = self.in_flight[0]
             if head.done:
-                self.flying.popleft()
+                self.in_flight.popleft()
             elif head.refusal is not None:
-                self.flying.popleft()
+                self.in_flight.popleft()
                 outcomes.append(BatchFailed(head, head.refusal))
                 self._restart(new_id=False)
             else:
@@ -298,24 +300,24 @@ class PartitionQueue:
         return outcomes
 
     def _fail_flying(self, failure: Failure, *, new_id: bool) -> list[Outcome]:
-        if not self.flying:
+        if not self.in_flight:
             return []
         outcomes: list[Outcome] = [
-            BatchFailed(batch, batch.refusal or failure) for batch in self.flying if not batch.done
+            BatchFailed(batch, batch.refusal or failure) for batch in self.in_flight if not batch.done
         ]
-        self.flying.clear()
+        self.in_flight.clear()
         self._restart(new_id=new_id)
         return outcomes
 
     def _restart(self, *, new_id: bool) -> None:
         """Take a new epoch and start again at sequence zero. The batches in flight wait again, in order."""
-        while self.flying:
-            batch = self.flying.pop()
+        while self.in_flight:
+            batch = self.in_flight.pop()
             if not batch.done:
                 batch.land()
                 self.accumulator.waiting.appendleft(batch)
         self._next_sequence = 0
-        self._proven = False
+        self._identity_confirmed = False
         if self.identity is None:
             return
         if new_id or self.identity.epoch >= MAX_EPOCH:

@@ -120,11 +120,11 @@ class ProducerActor(Actor):
         self._requests = InFlightRequests()
         self._incomplete = IncompleteBatches()
         self._send_buffer: RecordSource | None = None  # None: the application does not use one
-        self._looked_at = Millis(0)  # when the send buffer was last read
-        self._waited = 0  # how long the records that are being read may have waited in the send buffer
+        self._buffer_read_at = Millis(0)  # when the send buffer was last read
+        self._buffer_wait_ms = 0  # how long the records that are being read may have waited in the send buffer
         self._buffered = 0
         self._next_id = 0
-        self._wake: Millis | None = None
+        self._wake_at: Millis | None = None
         self._closing = False
         self._closed = False
 
@@ -167,7 +167,7 @@ class ProducerActor(Actor):
             return
         match timer:
             case ProducerWakeUp():
-                self._wake = None
+                self._wake_at = None
                 self._expire(ctx)
             case RequestDue(id):
                 self._on_request_due(id, ctx)
@@ -185,7 +185,7 @@ class ProducerActor(Actor):
             self._buffered,
             len(self._requests),
             sum(len(partition_queue.accumulator.waiting) for partition_queue in self._scheduler),
-            sum(len(partition_queue.flying) for partition_queue in self._scheduler),
+            sum(len(partition_queue.in_flight) for partition_queue in self._scheduler),
         )
 
     # --- Incoming records ---
@@ -195,11 +195,11 @@ class ProducerActor(Actor):
         pause = min(INTAKE_MS, self.settings.linger_ms // 2)  # 0: the application sends `SendFrom` for new records
         commands = self._send_buffer.drain(again=pause > 0) if self._send_buffer is not None else ()
         # Records may have waited in the buffer since the last read; this time counts as linger time.
-        self._waited = min(pause, ctx.now - self._looked_at)
-        self._looked_at = ctx.now
+        self._buffer_wait_ms = min(pause, ctx.now - self._buffer_read_at)
+        self._buffer_read_at = ctx.now
         for command in commands:
             self._on_send(command, ctx)
-        self._waited = 0
+        self._buffer_wait_ms = 0
         if commands:
             ctx.set_timer(IntakeDue(), max(1, pause))
         return bool(commands)
@@ -280,9 +280,9 @@ class ProducerActor(Actor):
                 stop = start + queue.room_at_hand(sizes[start:], ahead)
                 batch = queue.with_room(sizes[start], ahead)
                 if batch is None:
-                    due = Millis(ctx.now + self.settings.linger_ms - self._waited)
+                    due = Millis(ctx.now + self.settings.linger_ms - self._buffer_wait_ms)
                     batch = Batch(self._incomplete.new(), partition_queue.partition, due, Millis(deadline), ctx.wall)
-                    batch.ahead = ahead
+                    batch.future_timestamps = ahead
                     queue.open(batch)
                     self._scheduler.batch_opened(partition_queue, due)
                 self._buffered += batch.add(rows.part(start, stop))
@@ -395,9 +395,9 @@ class ProducerActor(Actor):
         soonest = self._scheduler.next_wakeup(ctx.now)
         for waiting in self._unresolved.values():
             soonest = waiting[0].deadline if soonest is None else min(soonest, waiting[0].deadline)
-        if soonest is None or soonest == self._wake:
+        if soonest is None or soonest == self._wake_at:
             return
-        self._wake = soonest
+        self._wake_at = soonest
         ctx.set_timer(ProducerWakeUp(), max(0, soonest - ctx.now))
 
     def _retry_later(self, partition_queue: PartitionQueue, ctx: Context) -> None:
@@ -417,7 +417,11 @@ class ProducerActor(Actor):
             self._scheduler.recheck(answer.partition)
             batch = request.batches.get(answer.partition)
             partition_queue = self._partition_queues.by_partition.get(answer.partition)
-            if batch is not None and partition_queue is not None and message.id in batch.requests[batch.retired :]:
+            if (
+                batch is not None
+                and partition_queue is not None
+                and message.id in batch.requests[batch.retired_attempts :]
+            ):
                 self._report(self._judge(partition_queue, batch, request, message.id, answer, ctx))
         if all(batch.request != message.id for batch in request.batches.values()):
             ctx.cancel_timer(RequestDue(message.id))
@@ -442,11 +446,11 @@ class ProducerActor(Actor):
             return []  # only an answer to the current attempt may refuse the batch
         if error in _SEQUENCE and self._idempotent:
             outcomes = partition_queue.out_of_order(batch, error, answer.log_start, answer.reason)
-            if not batch.hold:
+            if not batch.held_back:
                 self._retry_later(partition_queue, ctx)
             return outcomes
         if error.retriable:
-            batch.complaint = partition_queue.complaint = Failure(Why.REFUSED, answer.reason or error.name, error)
+            batch.last_error = partition_queue.last_error = Failure(Why.REFUSED, answer.reason or error.name, error)
             batch.refusals += answer.refused or error in _NOT_WRITTEN
             batch.request = None
             route = self.leadership.route(partition_queue.partition)

@@ -103,10 +103,10 @@ class SendScheduler:
     def __init__(self, leadership: LeadershipCache) -> None:
         self._leadership = leadership
         self._leaders: dict[Address | None, _Leader] = {}
-        self._at: dict[Partition, _Leader] = {}
+        self._leader_of: dict[Partition, _Leader] = {}
         self._sent_at: dict[Address, Millis] = {}  # by leader: the last request with batches that were not full
-        self._departed = Millis(0)  # the newest of these times
-        self._answers: dict[Address, _ResponseTimes] = {}
+        self._last_sent_at = Millis(0)  # the newest of these times
+        self._response_times: dict[Address, _ResponseTimes] = {}
 
     def __iter__(self) -> Iterator[PartitionQueue]:
         """Iterate over the partition queues."""
@@ -115,7 +115,7 @@ class SendScheduler:
 
     def batch_opened(self, partition_queue: PartitionQueue, due: Millis) -> None:
         """A new batch with this due time was opened. The batch before it may be full now."""
-        leader = self._at.get(partition_queue.partition) or self._place(partition_queue)
+        leader = self._leader_of.get(partition_queue.partition) or self._place(partition_queue)
         if len(partition_queue.accumulator.waiting) > 1:
             leader.stale = True
         elif leader.due is None or due < leader.due:
@@ -123,27 +123,27 @@ class SendScheduler:
 
     def recheck(self, partition: Partition) -> None:
         """The partition has got an answer, or has changed otherwise."""
-        leader = self._at.get(partition)
+        leader = self._leader_of.get(partition)
         if leader is not None:
             leader.stale = True
 
     def on_response(self, to: Address, took_ms: int) -> None:
         """Record the response time of a leader."""
-        if to not in self._answers:
-            self._answers[to] = _ResponseTimes()
-        self._answers[to].add(took_ms)
+        if to not in self._response_times:
+            self._response_times[to] = _ResponseTimes()
+        self._response_times[to].add(took_ms)
 
     def recheck_all(self) -> None:
         """Check all queues at the next call of `ready`, since anything may have changed, including the leaders."""
         partition_queues = list(self)
         self._leaders.clear()
-        self._at.clear()
+        self._leader_of.clear()
         for partition_queue in partition_queues:
             self._place(partition_queue)
 
     def forget(self, partition: Partition) -> None:
         """Remove a partition without batches, or of a deleted topic."""
-        leader = self._at.pop(partition, None)
+        leader = self._leader_of.pop(partition, None)
         if leader is not None:
             del leader.partition_queues[partition]
 
@@ -182,12 +182,12 @@ class SendScheduler:
             leader = self._leaders[to] = _Leader()
         leader.stale = True
         leader.partition_queues[partition_queue.partition] = partition_queue
-        self._at[partition_queue.partition] = leader
+        self._leader_of[partition_queue.partition] = leader
         return leader
 
     def _apart_ms(self) -> int:
         """The least time between two requests, given by the slowest leader for which batches wait."""
-        known = self._answers
+        known = self._response_times
         return int(
             max((known[to].send_interval_ms for to in self._leaders if to is not None and to in known), default=0.0)
         )
@@ -215,14 +215,14 @@ class SendScheduler:
             return
         if to is not None:
             # Other batches are sent in this turn, so these may be sent too.
-            held = self._departed + self._apart_ms() if self._departed < now else now
+            held = self._last_sent_at + self._apart_ms() if self._last_sent_at < now else now
             if unanswered:
-                patience = self._answers[to].patience if to in self._answers else PATIENCE_MS
+                patience = self._response_times[to].patience if to in self._response_times else PATIENCE_MS
                 held = max(held, self._sent_at.get(to, now) + int(patience))
             if held > now:
                 leader.held = Millis(held)
                 return
-            self._sent_at[to] = self._departed = now
+            self._sent_at[to] = self._last_sent_at = now
         going += [
             ReadyQueue(partition_queue, self._leadership.route(partition_queue.partition), partial=True)
             for partition_queue in waiting

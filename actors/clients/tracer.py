@@ -55,7 +55,7 @@ class Trace(ClientCommand, frozen=True):
 class TracerCallbacks(Protocol):
     """Receives the steps of a trace as they happen, and notes their times. None of these methods may raise."""
 
-    def began(self, picture: PartitionDescription) -> None:
+    def began(self, description: PartitionDescription) -> None:
         """The trace starts. `picture` describes the partition and its replicas."""
         ...
 
@@ -109,13 +109,13 @@ class TracerActor(Actor):
         self._trace: Trace | None = None  # None: no trace is running
         self._deadline = Millis(0)
         self._partition: Partition | None = None  # None: the description of the topic has not arrived
-        self._picture: PartitionDescription | None = None
+        self._description: PartitionDescription | None = None
         # By broker: the id of the unanswered request, and when it was sent.
-        self._asking: dict[int, tuple[int, Millis]] = {}
+        self._in_flight: dict[int, tuple[int, Millis]] = {}
         self._measures: dict[int, ReplicaMeasure] = {}  # the newest answers
         self._silent: set[int] = set()  # replicas that do not answer
         self._offset = -1  # the offset of the record, after its acknowledgement
-        self._from = -1  # the offset from which the consumer reads; -1: not yet
+        self._read_from = -1  # the offset from which the consumer reads; -1: not yet
         self._sent = False
         self._consumed = False
 
@@ -131,8 +131,8 @@ class TracerActor(Actor):
                 self._look(ctx)
             case Leadership() | LeadershipUpdate():
                 self.leadership.on_message(message, ctx)
-            case Described() if self._trace is not None and self._picture is None:
-                self._on_picture(message, ctx)
+            case Described() if self._trace is not None and self._description is None:
+                self._on_description(message, ctx)
             case Measured() if self._trace is not None:
                 self._on_measured(message, ctx)
             case Produced() if self._trace is not None:
@@ -149,12 +149,12 @@ class TracerActor(Actor):
             return
         if ctx.now >= self._deadline:
             self._give_up(Why.TIMED_OUT, self._missing(), ctx)
-        elif self._picture is None:
+        elif self._description is None:
             self._look(ctx)
         else:
             ctx.set_timer(TraceDue(), AGAIN_MS)
-            for broker in self._picture.replicas:
-                _, since = self._asking.get(broker, (-1, Millis(0)))
+            for broker in self._description.replicas:
+                _, since = self._in_flight.get(broker, (-1, Millis(0)))
                 if ctx.now - since >= AGAIN_MS:
                     self._silent.add(broker)
                     self._ask(broker, ctx)
@@ -171,11 +171,11 @@ class TracerActor(Actor):
         ctx.send(self.leadership.any_broker(), Describe(self._id(), [self._trace.topic]))
         ctx.set_timer(TraceDue(), AGAIN_MS)
 
-    def _on_picture(self, picture: Described, ctx: Context) -> None:
+    def _on_description(self, description: Described, ctx: Context) -> None:
         trace = self._trace
-        if trace is None or picture.error is not ErrorCode.NONE or picture.id != self._next_id:
+        if trace is None or description.error is not ErrorCode.NONE or description.id != self._next_id:
             return
-        found = next((topic for topic in picture.topics if topic.name == trace.topic), None)
+        found = next((topic for topic in description.topics if topic.name == trace.topic), None)
         if found is None or trace.partition >= len(found.partitions):
             known = f"it has partitions 0 to {len(found.partitions) - 1}" if found is not None else "create it first"
             self._give_up(Why.UNKNOWN_TOPIC, f"there is no partition {trace.topic}-{trace.partition}: {known}", ctx)
@@ -185,7 +185,7 @@ class TracerActor(Actor):
             why = f"{trace.topic}-{trace.partition} has no leader: `barnabas explain` shows why"
             self._give_up(Why.REFUSED, why, ctx)
             return
-        self._picture, self._partition = partition, Partition(found.id, partition.index)
+        self._description, self._partition = partition, Partition(found.id, partition.index)
         self._callbacks.began(partition)
         for broker in partition.replicas:
             self._ask(broker, ctx)
@@ -197,19 +197,19 @@ class TracerActor(Actor):
         endpoint = self.leadership.brokers.get(broker)
         if endpoint is None or self._partition is None:
             return
-        self._asking[broker] = (self._id(), ctx.now)
+        self._in_flight[broker] = (self._id(), ctx.now)
         self._callbacks.asked(broker)
         ctx.send(address(endpoint, "broker"), Measure(self._next_id, partitions=[self._partition]))
 
     def _on_measured(self, answer: Measured, ctx: Context) -> None:
-        if self._asking.get(answer.broker, (-1, 0))[0] != answer.id or self._picture is None:
+        if self._in_flight.get(answer.broker, (-1, 0))[0] != answer.id or self._description is None:
             return
         self._silent.discard(answer.broker)
         measure = answer.replicas[0] if answer.replicas else None
         self._callbacks.answered(answer.broker, measure)
         if measure is not None:
             self._measures[answer.broker] = measure
-        if answer.broker == self._picture.leader and measure is not None and not self._sent:
+        if answer.broker == self._description.leader and measure is not None and not self._sent:
             if not measure.leading:
                 self._give_up(Why.REFUSED, f"b{answer.broker} is no longer the leader: try again", ctx)
                 return
@@ -227,7 +227,7 @@ class TracerActor(Actor):
         trace, partition = self._trace, self._partition
         assert trace is not None and partition is not None
         self._sent = True
-        self._from = hw
+        self._read_from = hw
         self._consume(ctx)
         batch = encode_batch([Record(None, trace.value, (("trace", b"1"),), ctx.wall)])
         self._callbacks.sent()
@@ -235,8 +235,8 @@ class TracerActor(Actor):
         ctx.send(self._leader(), request)
 
     def _leader(self) -> Address:
-        assert self._picture is not None
-        return address(self.leadership.brokers[self._picture.leader], "broker")
+        assert self._description is not None
+        return address(self.leadership.brokers[self._description.leader], "broker")
 
     def _on_produced(self, answer: Produced, ctx: Context) -> None:
         [batch] = answer.batches
@@ -252,7 +252,7 @@ class TracerActor(Actor):
 
     def _consume(self, ctx: Context) -> None:
         assert self._partition is not None and self._trace is not None
-        part = ConsumePartition(self._partition, -1, self._from, 1 << 20)
+        part = ConsumePartition(self._partition, -1, self._read_from, 1 << 20)
         ctx.send(self._leader(), Consume(self._id(), self._trace.timeout_ms, 1, 1 << 20, [part]))
 
     def _on_consumed(self, answer: Consumed, ctx: Context) -> None:
@@ -267,7 +267,7 @@ class TracerActor(Actor):
             self._finish_if_seen(ctx)
             return
         for _, header in iter_headers(data):  # skip records that other producers wrote in the meantime
-            self._from = header.next_offset
+            self._read_from = header.next_offset
         if part.error is ErrorCode.NONE:
             self._consume(ctx)
 
@@ -275,11 +275,11 @@ class TracerActor(Actor):
 
     def _finish_if_seen(self, ctx: Context) -> None:
         """Finish if every replica that answers has the record on disk and knows that it is committed."""
-        if self._picture is None or self._offset < 0 or not self._consumed:
+        if self._description is None or self._offset < 0 or not self._consumed:
             return
-        for broker in self._picture.replicas:
+        for broker in self._description.replicas:
             measure = self._measures.get(broker)
-            if broker in self._silent or (measure is None and broker not in self._picture.isr):
+            if broker in self._silent or (measure is None and broker not in self._description.isr):
                 continue
             if measure is None or min(measure.durable, measure.hw) <= self._offset:
                 return
@@ -288,10 +288,10 @@ class TracerActor(Actor):
 
     def _missing(self) -> str:
         """Return a sentence about the step that did not happen in time."""
-        if self._picture is None:
+        if self._description is None:
             return "no broker described this partition in time: is the cluster up?"
         if not self._sent:
-            return f"b{self._picture.leader}, the leader, does not answer: try again after the next election"
+            return f"b{self._description.leader}, the leader, does not answer: try again after the next election"
         if self._offset < 0:
             return "the record was not acknowledged in time: it may still be written"
         return "not every in-sync replica reported the record in time"
@@ -302,5 +302,5 @@ class TracerActor(Actor):
 
     def _end(self, ctx: Context) -> None:
         self._trace = None
-        self._asking.clear()
+        self._in_flight.clear()
         ctx.cancel_timer(TraceDue())

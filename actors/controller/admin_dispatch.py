@@ -55,8 +55,8 @@ def _rule(image: MetadataImage, request: AdminRequest, ctx: Context) -> AdminRes
             raise AssertionError(f"nobody decides {request!r}")
 
 
-def answer_admin_query(image: MetadataImage, question: DescribeConfigs | ListReassignments) -> Message:
-    """Answer a question from this image. Every broker and controller can do this."""
-    if isinstance(question, DescribeConfigs):
-        return describe_configs(image, question)
-    return list_reassignments(image, question)
+def answer_admin_query(image: MetadataImage, query: DescribeConfigs | ListReassignments) -> Message:
+    """Answer a request from this image. Every broker and controller can do this."""
+    if isinstance(query, DescribeConfigs):
+        return describe_configs(image, query)
+    return list_reassignments(image, query)

@@ -16,7 +16,7 @@ from __future__ import annotations
 from ..kernel import Incarnation, Millis
 from ..messages import BrokerHeartbeat
 
-UNTOLD = -1
+NOT_REPORTED = -1
 
 
 class BrokerReachability:
@@ -24,7 +24,7 @@ class BrokerReachability:
 
     def __init__(self, patience_ms: int) -> None:
         self._patience_ms = patience_ms
-        self._deaf: set[int] = set()  # brokers that did not receive answers, as of their last heartbeats
+        self._unreachable: set[int] = set()  # brokers that did not receive answers, as of their last heartbeats
         # By broker: the first heartbeat whose answer is not confirmed yet.
         self._owed: dict[int, tuple[Incarnation, int, Millis]] = {}
 
@@ -32,18 +32,18 @@ class BrokerReachability:
         """Handle a heartbeat before it is answered. Return True if this start of the broker has received no answer for
         too long.
         """
-        self._deaf.discard(beat.broker)
-        if beat.answered == UNTOLD:
+        self._unreachable.discard(beat.broker)
+        if beat.answered == NOT_REPORTED:
             return False
-        life, sequence, since = self._owed.get(beat.broker, (beat.incarnation, UNTOLD, now))
+        life, sequence, since = self._owed.get(beat.broker, (beat.incarnation, NOT_REPORTED, now))
         if life != beat.incarnation or sequence <= beat.answered:
             self._owed[beat.broker] = (beat.incarnation, beat.sequence, now)
             return False
         if now - since <= self._patience_ms + slack_ms:
             return False
-        self._deaf.add(beat.broker)
+        self._unreachable.add(beat.broker)
         return True
 
     def is_cut_off(self, broker: int) -> bool:
         """Whether the broker's last heartbeat showed that it receives no answers."""
-        return broker in self._deaf
+        return broker in self._unreachable

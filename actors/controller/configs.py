@@ -166,11 +166,11 @@ def _change(after: dict[str, str], change: ConfigChange, definition: ConfigDefin
 
 def describe_configs(image: MetadataImage, request: DescribeConfigs) -> ConfigsDescribed:
     """Return the effective configs according to this image."""
-    pictures = [_picture(image, resource) for resource in request.resources]
-    return ConfigsDescribed(request.id, ErrorCode.NONE, image.end, pictures)
+    descriptions = [_description(image, resource) for resource in request.resources]
+    return ConfigsDescribed(request.id, ErrorCode.NONE, image.end, descriptions)
 
 
-def _picture(image: MetadataImage, resource: ConfigResource) -> ConfigDescription:
+def _description(image: MetadataImage, resource: ConfigResource) -> ConfigDescription:
     try:
         if resource.kind == "topic":
             entries = topic_entries(image, topic_named(image, resource.name).configs)

@@ -103,22 +103,22 @@ class Controller(Actor):
         self.image = MetadataImage()
         self.active_epoch: int | None = None  # the epoch in which this controller is active; None while it is not
         self.sessions = BrokerSessions(config.session_ms, config.heartbeat_ms)
-        self.decisions = WriteQueue(raft)
-        self.source = MetadataSource(config.cluster_id, self.image, raft)
+        self.write_queue = WriteQueue(raft)
+        self.metadata_source = MetadataSource(config.cluster_id, self.image, raft)
         self.registrations: Registrations | None = None  # None unless active
         self.publisher: Publisher | None = None  # None unless active
-        self.chores: PeriodicTasks | None = None  # None unless active
+        self.periodic_tasks: PeriodicTasks | None = None  # None unless active
         self._snapshots = Snapshots(config.snapshot_records, config.cluster_id, config.voters, raft)
         # By broker: its epoch and the id of its newest AlterPartition request; kept in all epochs.
         self._proposals: dict[int, tuple[int, int]] = {}
         # By node: failed connections that were reported while this controller was not active.
-        self._gone: dict[str, PeerGone] = {}
-        self._file = ClusterDefaults(
+        self._dead_peers: dict[str, PeerGone] = {}
+        self._file_defaults = ClusterDefaults(
             config.default_partitions, config.default_replication, dict(config.default_configs)
         )
         self._idle = False  # nothing was broadcast since the last heartbeat, so the next one comes later
-        self._armed = False  # the session timer is set
-        self._late = False  # the session timer was late the last time
+        self._session_timer_set = False  # the session timer is set
+        self._session_timer_was_late = False  # the session timer was late the last time
 
     @property
     def active(self) -> bool:
@@ -129,7 +129,7 @@ class Controller(Actor):
 
     def on_start(self, ctx: Context) -> None:
         self.image, snapshots = self._snapshots.start(ctx)
-        self.source = MetadataSource(self.config.cluster_id, self.image, self.raft)
+        self.metadata_source = MetadataSource(self.config.cluster_id, self.image, self.raft)
         self.raft.start(ctx, LogBase(self.image.end, self.image.controller_epoch), snapshots)
         self._advance(ctx)
 
@@ -146,7 +146,7 @@ class Controller(Actor):
             case AdminRequest() | CreateInternalTopic():
                 self._on_request(sender, message, ctx)
             case FetchMetadata():
-                ctx.send(sender, self.source.answer(message))
+                ctx.send(sender, self.metadata_source.answer(message))
             case MetadataSnapshot() | MetadataRange():
                 self._snapshots.on_answer(sender, message, ctx)
             case FetchLeadership():
@@ -171,9 +171,9 @@ class Controller(Actor):
                     self._on_session_timer(ctx)
                 case SnapshotTimer():
                     self._snapshots.on_timer(ctx)
-                case PeriodicTaskTimer() if self.chores is not None:
-                    for question in self.chores.next_due(ctx):
-                        self.decisions.submit(question, ctx)
+                case PeriodicTaskTimer() if self.periodic_tasks is not None:
+                    for write in self.periodic_tasks.next_due(ctx):
+                        self.write_queue.submit(write, ctx)
                 case BroadcastTimer() if self.publisher is not None:
                     self.publisher.heartbeat(ctx)
                     ctx.set_timer(BroadcastTimer(), idle_interval_ms(self.config.heartbeat_ms))
@@ -186,9 +186,9 @@ class Controller(Actor):
         self.raft.on_synced(generation, ctx)
         loaded = self._snapshots.on_synced(generation, ctx)
         if loaded is not None:
-            assert not self.active, "who decides has everything"
+            assert not self.active, "the active controller never loads a snapshot"
             self.image = loaded
-            self.source = MetadataSource(self.config.cluster_id, self.image, self.raft)
+            self.metadata_source = MetadataSource(self.config.cluster_id, self.image, self.raft)
         self._advance(ctx)
 
     def on_job(self, done: JobDone, ctx: Context) -> None:
@@ -203,7 +203,7 @@ class Controller(Actor):
     def describe(self) -> ControllerDescription:
         config, raft = self.config, self.raft
         return ControllerDescription(
-            config.id, self.active, raft.epoch, raft.leader, self.image.end, waiting=len(self.decisions)
+            config.id, self.active, raft.epoch, raft.leader, self.image.end, waiting=len(self.write_queue)
         )
 
     # --- Requests
@@ -216,7 +216,7 @@ class Controller(Actor):
             if reply is not None:
                 ctx.send(sender, reply)
             return
-        self.decisions.submit(WriteRequest(lambda ctx: self._decide(message, ctx), sender, message), ctx)
+        self.write_queue.submit(WriteRequest(lambda ctx: self._decide(message, ctx), sender, message), ctx)
 
     def _newest(self, message: AlterPartition) -> bool:
         """Whether this request is newer than all others from the same registration of the broker.
@@ -254,46 +254,46 @@ class Controller(Actor):
         if self.registrations is None or not self.raft.confirmed(ctx.now):
             self.sessions.on_heartbeat(beat, ctx.now)
             return  # an answer renews the broker's lease, which a controller without a majority must not do
-        deaf = self.registrations.hearing.misses_replies(beat, ctx.now, ctx.lateness.slack_ms)
+        deaf = self.registrations.reachability.misses_replies(beat, ctx.now, ctx.lateness.slack_ms)
         fresh = self.sessions.on_heartbeat(beat, ctx.now, deaf=deaf)
-        reply, question = self.registrations.heartbeat(beat, fresh and not deaf, ctx)
+        reply, write = self.registrations.heartbeat(beat, fresh and not deaf, ctx)
         ctx.send(sender, reply)
-        if question is not None:
-            self.decisions.submit(question, ctx)
+        if write is not None:
+            self.write_queue.submit(write, ctx)
 
     def _on_peer_gone(self, sender: Address, gone: PeerGone, ctx: Context) -> None:
         self.raft.on_message(sender, gone, ctx)
         if self.registrations is None:
             # The active controller may have failed with that node; then this one may be elected, and needs the report.
-            self._gone[gone.node] = gone
+            self._dead_peers[gone.node] = gone
             return
         self._fence_gone(self.registrations, gone, ctx)
 
     def _fence_gone(self, registrations: Registrations, gone: PeerGone, ctx: Context) -> None:
-        question = registrations.peer_gone(gone, ctx.now)
-        if question is not None:
-            self.decisions.submit(question, ctx)
+        write = registrations.peer_gone(gone, ctx.now)
+        if write is not None:
+            self.write_queue.submit(write, ctx)
 
     def _on_session_timer(self, ctx: Context) -> None:
         """Handle the end of sessions. A late timer shows that this process was paused, so heartbeats may be queued. The
         controller handles these first, and decides at the next timer.
         """
-        self._armed = False
+        self._session_timer_set = False
         end = None if self.registrations is None else self.sessions.next_end(self.image)
         if self.registrations is None or end is None or end > ctx.now:
             return
         if ctx.time.suspends(self.config.session_ms, ctx.now):
             return
-        late, self._late = self._late, ctx.now - end >= self.config.heartbeat_ms
-        if late or not self._late:
-            for question in self.registrations.expire(ctx.now):
-                self.decisions.submit(question, ctx)
+        late, self._session_timer_was_late = self._session_timer_was_late, ctx.now - end >= self.config.heartbeat_ms
+        if late or not self._session_timer_was_late:
+            for write in self.registrations.expire(ctx.now):
+                self.write_queue.submit(write, ctx)
 
     def _arm_sessions(self, ctx: Context) -> None:
         """While active, set a timer for the session that ends first. Heartbeats can only extend it."""
-        end = None if self._armed or not self.active else self.sessions.next_end(self.image)
+        end = None if self._session_timer_set or not self.active else self.sessions.next_end(self.image)
         if end is not None:
-            self._armed = True
+            self._session_timer_set = True
             ctx.set_timer(BrokerSessionTimer(), max(end - ctx.now, self.config.heartbeat_ms // 4))
 
     # --- Advancing
@@ -306,7 +306,7 @@ class Controller(Actor):
         for _ in range(TURN):
             applied = self._apply_committed(ctx)
             self._on_elected(ctx)
-            if not applied and not (self.active and self.decisions.process_next(ctx)):
+            if not applied and not (self.active and self.write_queue.process_next(ctx)):
                 break
         else:
             ctx.set_timer(WriteQueueTimer(), 0)
@@ -321,7 +321,7 @@ class Controller(Actor):
             return False
         data = self.raft.read(self.image.end, CHUNK)
         assert data, f"nothing to read at {self.image.end}, committed up to {self.raft.hw}"
-        cause = self.decisions.cause if self.active else None
+        cause = self.write_queue.cause if self.active else None
         applied: list[MetadataRecord] = []
         for first_offset, _, records in decode_batches(data):
             events = [] if cause is None else events_of_records(self.image, records, first_offset, cause)
@@ -335,7 +335,7 @@ class Controller(Actor):
             if self._idle:  # a receiver that misses this change must notice it soon
                 self._idle = False
                 ctx.set_timer(BroadcastTimer(), self.config.heartbeat_ms)
-        self.decisions.committed(self.image.end, ctx)
+        self.write_queue.committed(self.image.end, ctx)
         return True
 
     def _on_elected(self, ctx: Context) -> None:
@@ -345,36 +345,38 @@ class Controller(Actor):
         raft, config = self.raft, self.config
         if self.active or not raft.leading or raft.epoch_start < 0 or self.image.end <= raft.epoch_start:
             return
-        assert (self.image.controller, self.image.controller_epoch) == (config.id, raft.epoch), "another one leads"
+        assert (self.image.controller, self.image.controller_epoch) == (config.id, raft.epoch), (
+            "the image names this controller and its epoch"
+        )
         self.active_epoch = raft.epoch
         self.registrations = Registrations(config.cluster_id, self.image, self.sessions)
-        for gone in self._gone.values():
+        for gone in self._dead_peers.values():
             if ctx.now - gone.disconnected_at < config.session_ms:
                 self._fence_gone(self.registrations, gone, ctx)
-        self._gone = {}
+        self._dead_peers = {}
         self.sessions.inherit(self.image, ctx.now)
         self.publisher = Publisher(config.cluster_id, config.id, raft.epoch, self.image, raft.epoch_start)
         self.publisher.applied(raft.read(raft.epoch_start, CHUNK), [], ctx)
         self.publisher.heartbeat(ctx)
         ctx.set_timer(BroadcastTimer(), config.heartbeat_ms)
-        self.chores = PeriodicTasks(self.image)
-        self.chores.next_due(ctx)
+        self.periodic_tasks = PeriodicTasks(self.image)
+        self.periodic_tasks.next_due(ctx)
         cause = "it applied the first record of its epoch"
         ctx.emit(ControllerElected(controller=config.id, epoch=raft.epoch, offset=self.image.end, cause=cause))
-        if self.image.defaults != self._file:
-            self.decisions.submit(WriteRequest(self._follow_file), ctx)
+        if self.image.defaults != self._file_defaults:
+            self.write_queue.submit(WriteRequest(self._follow_file), ctx)
 
     def _on_leadership_lost(self, ctx: Context) -> None:
         """Drop everything that belongs to the epoch, including timers. Decisions that were not committed are void."""
         if self.active_epoch is None or (self.raft.leading and self.raft.epoch == self.active_epoch):
             return
         epoch, self.active_epoch = self.active_epoch, None
-        self.registrations = self.publisher = self.chores = None
+        self.registrations = self.publisher = self.periodic_tasks = None
         ctx.cancel_timer(BroadcastTimer())
         ctx.cancel_timer(PeriodicTaskTimer())
         ctx.cancel_timer(BrokerSessionTimer())
-        self._idle = self._armed = self._late = False
-        dropped = self.decisions.fail_all(ctx)
+        self._idle = self._session_timer_set = self._session_timer_was_late = False
+        dropped = self.write_queue.fail_all(ctx)
         cause = (
             "another controller leads the quorum"
             if self.raft.leader not in (-1, self.config.id)
@@ -386,4 +388,4 @@ class Controller(Actor):
         cause = f"controller {self.config.id} became active, and its cluster file says so"
         if self.image.defaults is None:
             cause = "the cluster file of the first active controller says so"
-        return ControllerResult(follow_file(self.image, self._file), cause)
+        return ControllerResult(follow_file(self.image, self._file_defaults), cause)

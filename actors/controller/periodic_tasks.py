@@ -44,12 +44,12 @@ class PeriodicTasks:
         """Return the decisions that are due now, and set the timer for the next check."""
         draining = is_draining(self._image)
         ctx.set_timer(PeriodicTaskTimer(), DRAIN_MS if draining else LOOK_MS)
-        questions = [WriteRequest(lambda _: drain_on(self._image), key=("drain",))] if draining else []
+        writes = [WriteRequest(lambda _: drain_on(self._image), key=("drain",))] if draining else []
         if self._balance_due(ctx):
-            questions.append(WriteRequest(lambda _: balance_leaders(self._image), key=("balance",)))
+            writes.append(WriteRequest(lambda _: balance_leaders(self._image), key=("balance",)))
         if any(state.leader == -1 for state in self._image.partitions.values()):
-            questions.append(WriteRequest(lambda _: elect_unclean(self._image), key=("unclean",)))
-        return questions
+            writes.append(WriteRequest(lambda _: elect_unclean(self._image), key=("unclean",)))
+        return writes
 
     def _balance_due(self, ctx: Context) -> bool:
         if self._image.broker_config(broker_configs.LEADER_BALANCE) != "true":

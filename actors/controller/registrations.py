@@ -71,10 +71,10 @@ class Registrations:
         self._cluster_id = cluster_id
         self._image = image
         self._sessions = sessions
-        self.hearing = BrokerReachability(sessions.session_ms // 6)
+        self.reachability = BrokerReachability(sessions.session_ms // 6)
         self._hints: dict[int, _Hint] = {}
         # Until when reports of refused connections to these brokers are ignored.
-        self._deaf_until: dict[int, Millis] = {}
+        self._unreachable_until: dict[int, Millis] = {}
         # By stopping broker: the end of the metadata that shows it without leaderships and ISR memberships.
         self._left: dict[int, int] = {}
 
@@ -161,19 +161,19 @@ class Registrations:
         if error is not ErrorCode.NONE:
             return HeartbeatReply(beat.sequence, error, image.controller), None
         state = image.brokers[beat.broker]
-        question: WriteRequest | None = None
+        write: WriteRequest | None = None
         if not fresh or self._stray(beat, ctx.now):
             pass
         elif beat.want_stop:
             if not self._idle(beat.broker):
-                question = WriteRequest(lambda _: self._stop(beat), key=("stop", beat.broker))
+                write = WriteRequest(lambda _: self._stop(beat), key=("stop", beat.broker))
         elif state.fenced and beat.metadata_offset > state.epoch:
-            question = WriteRequest(lambda _: self._unfence(beat), key=("unfence", beat.broker))
+            write = WriteRequest(lambda _: self._unfence(beat), key=("unfence", beat.broker))
         may_stop = beat.want_stop and self._may_stop(beat.broker)
         reply = HeartbeatReply(
             beat.sequence, ErrorCode.NONE, image.controller, state.fenced, may_stop, image.controller_epoch
         )
-        return reply, question
+        return reply, write
 
     def _unfence(self, beat: BrokerHeartbeat) -> ControllerResult:
         state = self._image.brokers.get(beat.broker)
@@ -244,7 +244,7 @@ class Registrations:
 
     def _fence_expired(self, now: Millis) -> ControllerResult:
         brokers = self._sessions.expired(self._image, now)
-        deaf = bool(brokers) and all(self.hearing.is_cut_off(broker) for broker in brokers)
+        deaf = bool(brokers) and all(self.reachability.is_cut_off(broker) for broker in brokers)
         silent = f"sent no heartbeat for {self._sessions.session_ms + self._sessions.slack_ms} ms"
         named = " and ".join(f"b{broker}" for broker in brokers)
         return self._fence(brokers, f"{named} {'received no answer to heartbeats' if deaf else silent}")
@@ -259,7 +259,7 @@ class Registrations:
 
     def _believes(self, gone: PeerGone, broker: int, now: Millis) -> bool:
         state = self._image.brokers[broker]
-        if gone.incarnation not in (0, state.incarnation) or now < self._deaf_until.get(broker, 0):
+        if gone.incarnation not in (0, state.incarnation) or now < self._unreachable_until.get(broker, 0):
             return False
         contact = self._sessions.last_heartbeat(broker, state.incarnation)
         return contact is None or not 0 <= gone.disconnected_at < contact.at
@@ -296,5 +296,5 @@ class Registrations:
         if now - hint.at < STRAY_MS:
             return True
         del self._hints[beat.broker]
-        self._deaf_until[beat.broker] = Millis(now + HINTS_IGNORED_MS)
+        self._unreachable_until[beat.broker] = Millis(now + HINTS_IGNORED_MS)
         return False

@@ -70,9 +70,9 @@ class Snapshots:
         self._writing: tuple[Generation, LogBase] | None = None  # written, but not durable yet
         self._verified = LogBase()  # the newest snapshot that this process has read back
         self._pieces = SnapshotPieces()
-        self._asked: FetchMetadata | None = None
+        self._request: FetchMetadata | None = None
         self._next_id = 0
-        self._arrived: tuple[Generation, MetadataImage] | None = None  # received from the leader, but not durable yet
+        self._received: tuple[Generation, MetadataImage] | None = None  # received from the leader, but not durable yet
 
     def start(self, ctx: Context) -> tuple[MetadataImage, dict[int, int]]:
         """Return the newest image that can be read, and the end offset and epoch of all snapshots."""
@@ -87,9 +87,9 @@ class Snapshots:
 
     def consider(self, image: MetadataImage, ctx: Context) -> None:
         """Write a snapshot if enough records have been applied; ask the leader for one if Raft needs it."""
-        if self._raft.wants_snapshot and self._asked is None and self._arrived is None:
+        if self._raft.wants_snapshot and self._request is None and self._received is None:
             self._ask(ctx)
-        if image.end - self._end < self.records or self._writing is not None or self._arrived is not None:
+        if image.end - self._end < self.records or self._writing is not None or self._received is not None:
             return
         self._end = image.end
         data = image.to_snapshot()
@@ -112,10 +112,10 @@ class Snapshots:
             _, written = self._writing
             self._writing = None
             self._trim_behind(written, ctx)
-        if self._arrived is None or generation < self._arrived[0]:
+        if self._received is None or generation < self._received[0]:
             return None
-        _, image = self._arrived
-        self._arrived = None
+        _, image = self._received
+        self._received = None
         if self._raft.leading or image.end <= self._raft.log_end:
             return None
         self._end = image.end
@@ -155,18 +155,18 @@ class Snapshots:
             return
         self._next_id += 1
         pieces = self._pieces
-        self._asked = FetchMetadata(self._next_id, self._cluster_id, self._raft.log_end, pieces.end, pieces.position)
-        ctx.send(address(endpoint, "controller"), self._asked)
+        self._request = FetchMetadata(self._next_id, self._cluster_id, self._raft.log_end, pieces.end, pieces.position)
+        ctx.send(address(endpoint, "controller"), self._request)
 
     def on_timer(self, ctx: Context) -> None:
         """Ask again, if the snapshot is still needed."""
-        self._asked = None
+        self._request = None
 
     def on_answer(self, sender: Address, answer: MetadataSnapshot | MetadataRange, ctx: Context) -> None:
         """Handle a piece of the snapshot. A `MetadataRange` instead says that no snapshot is needed."""
-        if self._asked is None or answer.id != self._asked.id:
+        if self._request is None or answer.id != self._request.id:
             return
-        self._asked = None
+        self._request = None
         ctx.cancel_timer(SnapshotTimer())
         if isinstance(answer, MetadataRange) or not self._pieces.add(answer):
             ctx.set_timer(SnapshotTimer(), AGAIN_MS)
@@ -181,7 +181,7 @@ class Snapshots:
                 generation = write_snapshot(
                     ctx.disk, data, image.end, image.controller_epoch, needed=self._raft.log_start
                 )
-                self._arrived = (generation, image)
+                self._received = (generation, image)
         except (BadSnapshot, DiskFull) as error:
             ctx.emit(MetadataSnapshotSkipped(what=str(error), cause="the leader sent this snapshot"))
             ctx.set_timer(SnapshotTimer(), AGAIN_MS)

@@ -97,7 +97,7 @@ class WriteRequest(NamedTuple):
 
 class _Waiting(NamedTuple):
     end: int
-    question: WriteRequest
+    write: WriteRequest
     decision: ControllerResult
 
 
@@ -109,66 +109,66 @@ class WriteQueue:
         self._limit = limit
         self._queue: deque[WriteRequest] = deque()
         self._keys: set[Hashable] = set()
-        self._waiting: _Waiting | None = None  # appended, but not committed yet
+        self._uncommitted: _Waiting | None = None  # appended, but not committed yet
 
     def __len__(self) -> int:
-        return len(self._queue) + (self._waiting is not None)
+        return len(self._queue) + (self._uncommitted is not None)
 
     @property
     def cause(self) -> str | None:
         """The cause of the decision that waits for its commit; None if no decision waits."""
-        return None if self._waiting is None else self._waiting.decision.cause
+        return None if self._uncommitted is None else self._uncommitted.decision.cause
 
-    def submit(self, question: WriteRequest, ctx: Context) -> None:
+    def submit(self, write: WriteRequest, ctx: Context) -> None:
         """Add a decision to the queue, or answer with an error if the queue is full."""
-        if question.key is not None and question.key in self._keys:
+        if write.key is not None and write.key in self._keys:
             return
-        if len(self._queue) >= self._limit and question.sender is not None:
+        if len(self._queue) >= self._limit and write.sender is not None:
             reason = f"{len(self._queue)} requests are waiting for the controller: try again later"
-            _refuse(question, ErrorCode.THROTTLING_QUOTA_EXCEEDED, self._quorum.leader, reason, ctx)
+            _refuse(write, ErrorCode.THROTTLING_QUOTA_EXCEEDED, self._quorum.leader, reason, ctx)
             return
-        if question.key is not None:
-            self._keys.add(question.key)
-        self._queue.append(question)
+        if write.key is not None:
+            self._keys.add(write.key)
+        self._queue.append(write)
 
     def process_next(self, ctx: Context) -> bool:
         """Make the next decision. Return False if the queue is empty, or if one waits for its commit. Call this only
         while active.
         """
-        if self._waiting is not None or not self._queue:
+        if self._uncommitted is not None or not self._queue:
             return False
-        question = self._queue.popleft()
-        self._keys.discard(question.key)
-        decision = question.decide(ctx)
+        write = self._queue.popleft()
+        self._keys.discard(write.key)
+        decision = write.decide(ctx)
         if not decision.records:
-            self._conclude(question, decision, ctx)
+            self._conclude(write, decision, ctx)
             return True
         end = self._quorum.append(encode_records(decision.records, timestamp=ctx.wall), ctx)
-        self._waiting = _Waiting(end, question, decision)
+        self._uncommitted = _Waiting(end, write, decision)
         return True
 
     def committed(self, end: int, ctx: Context) -> None:
         """Everything below `end` is applied: answer the request that waited for this."""
-        if self._waiting is not None and end >= self._waiting.end:
-            waiting, self._waiting = self._waiting, None
-            self._conclude(waiting.question, waiting.decision, ctx)
+        if self._uncommitted is not None and end >= self._uncommitted.end:
+            waiting, self._uncommitted = self._uncommitted, None
+            self._conclude(waiting.write, waiting.decision, ctx)
 
     def fail_all(self, ctx: Context) -> int:
         """The leadership is lost: drop all decisions and answer their senders with an error. Return their number."""
-        dropped = [] if self._waiting is None else [self._waiting.question]
+        dropped = [] if self._uncommitted is None else [self._uncommitted.write]
         dropped += self._queue
-        self._waiting = None
+        self._uncommitted = None
         self._queue.clear()
         self._keys.clear()
-        for question in dropped:
-            _refuse(question, ErrorCode.NOT_CONTROLLER, self._quorum.leader, "This controller is not active.", ctx)
+        for write in dropped:
+            _refuse(write, ErrorCode.NOT_CONTROLLER, self._quorum.leader, "This controller is not active.", ctx)
         return len(dropped)
 
     @staticmethod
-    def _conclude(question: WriteRequest, decision: ControllerResult, ctx: Context) -> None:
+    def _conclude(write: WriteRequest, decision: ControllerResult, ctx: Context) -> None:
         reply = decision.reply()
-        if reply is not None and question.sender is not None:
-            ctx.send(question.sender, reply)
+        if reply is not None and write.sender is not None:
+            ctx.send(write.sender, reply)
 
 
 def refusal(request: Message, error: ErrorCode, leader: int, reason: str = "") -> Message | None:
@@ -190,9 +190,9 @@ def refusal(request: Message, error: ErrorCode, leader: int, reason: str = "") -
             return None
 
 
-def _refuse(question: WriteRequest, error: ErrorCode, leader: int, reason: str, ctx: Context) -> None:
-    if question.sender is None or question.request is None:
+def _refuse(write: WriteRequest, error: ErrorCode, leader: int, reason: str, ctx: Context) -> None:
+    if write.sender is None or write.request is None:
         return
-    reply = refusal(question.request, error, leader, reason)
+    reply = refusal(write.request, error, leader, reason)
     if reply is not None:
-        ctx.send(question.sender, reply)
+        ctx.send(write.sender, reply)

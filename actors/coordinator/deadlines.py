@@ -19,36 +19,36 @@ class Deadlines(Generic[K]):
     """At most one deadline per key. Keys with the same deadline are returned in the order in which they were set."""
 
     def __init__(self) -> None:
-        self._at: dict[K, Millis] = {}
-        self._listed: dict[K, Millis] = {}  # the deadline in the heap entry of a key that is valid
+        self._deadlines: dict[K, Millis] = {}
+        self._heap_deadlines: dict[K, Millis] = {}  # the deadline in the heap entry of a key that is valid
         self._heap: list[tuple[Millis, int, K]] = []
         self._sequence = 0
 
     def __len__(self) -> int:
-        return len(self._at)
+        return len(self._deadlines)
 
     def keys(self) -> Iterable[K]:
         """Return all keys that have a deadline."""
-        return self._at.keys()
+        return self._deadlines.keys()
 
     def items(self) -> Iterable[tuple[K, Millis]]:
         """Return all keys with their deadlines."""
-        return self._at.items()
+        return self._deadlines.items()
 
     def at(self, key: K) -> Millis | None:
         """Return the deadline of a key; None if it has none."""
-        return self._at.get(key)
+        return self._deadlines.get(key)
 
     def set(self, key: K, at: Millis) -> None:
         """Set or move the deadline of a key."""
-        self._at[key] = at
-        listed = self._listed.get(key)
+        self._deadlines[key] = at
+        listed = self._heap_deadlines.get(key)
         if listed is None or at < listed:
             self._list(key, at)
 
     def set_all(self, at: Millis) -> None:
         """Move all deadlines to this time."""
-        for key in list(self._at):
+        for key in list(self._deadlines):
             self.set(key, at)
 
     def postpone(self, until: Millis) -> None:
@@ -58,15 +58,15 @@ class Deadlines(Generic[K]):
 
     def drop(self, key: K) -> None:
         """Remove the deadline of a key."""
-        self._at.pop(key, None)
-        self._listed.pop(key, None)
+        self._deadlines.pop(key, None)
+        self._heap_deadlines.pop(key, None)
 
     def next(self) -> Millis | None:
         """Return the earliest deadline; None if no key has one."""
         while self._heap:
             listed, _, key = self._heap[0]
-            at = self._at.get(key)
-            if at is None or self._listed.get(key) != listed:
+            at = self._deadlines.get(key)
+            if at is None or self._heap_deadlines.get(key) != listed:
                 heappop(self._heap)
             elif at > listed:
                 heappop(self._heap)
@@ -86,5 +86,5 @@ class Deadlines(Generic[K]):
 
     def _list(self, key: K, at: Millis) -> None:
         self._sequence += 1
-        self._listed[key] = at
+        self._heap_deadlines[key] = at
         heappush(self._heap, (at, self._sequence, key))

@@ -76,19 +76,19 @@ class CoordinatorRuntime:
         self.end = term.end  # the end offset of all applied records
         self.loaded = False
         self._state = state
-        self._goal = term.end
+        self._load_until = term.end
         self._position = term.start
-        self._question = -1  # the id of the outstanding read
+        self._read_id = -1  # the id of the outstanding read
         self._delayed: deque[DeferredReply] = deque()
         self._writing: tuple[int, Appended] | None = None  # until the broker answers, which happens in the same turn
         self._waiting: deque[Callable[[Context], None]] = deque()  # actions that came in the meantime
-        self._number = 0
+        self._last_id = 0
 
     # --- Loading ---
 
     def begin(self, ctx: Context) -> None:
         """Start to read. If there is nothing to read, the state is complete as soon as the high watermark is known."""
-        if self._position < self._goal:
+        if self._position < self._load_until:
             self._read(ctx)
 
     def on_timer(self, ctx: Context) -> None:
@@ -98,9 +98,9 @@ class CoordinatorRuntime:
 
     def on_consumed(self, answer: Consumed, ctx: Context) -> None:
         """Apply a piece of the log, and update `loaded`. Raises `UnreadableGroupRecord`."""
-        if self.loaded or answer.id != self._question:
+        if self.loaded or answer.id != self._read_id:
             return
-        self._question = -1
+        self._read_id = -1
         part = answer.partitions[0]
         if part.error is ErrorCode.OFFSET_OUT_OF_RANGE and part.log_start > self._position:
             self._position = part.log_start
@@ -119,10 +119,10 @@ class CoordinatorRuntime:
             ctx.set_timer(LoadTimer(self.partition, self.leader_epoch), 0)
 
     def _read(self, ctx: Context) -> None:
-        self._number += 1
-        self._question = self._number
+        self._last_id += 1
+        self._read_id = self._last_id
         wanted = ConsumePartition(self.partition, self.leader_epoch, self._position, LOAD_BYTES)
-        ctx.send(self._broker(ctx), Consume(self._number, LOAD_WAIT_MS, 1, LOAD_BYTES, [wanted]))
+        ctx.send(self._broker(ctx), Consume(self._last_id, LOAD_WAIT_MS, 1, LOAD_BYTES, [wanted]))
 
     # --- Appending ---
 
@@ -137,10 +137,10 @@ class CoordinatorRuntime:
 
     def append(self, batch: bytes, done: Appended, ctx: Context) -> None:
         """Append a batch. `done` is called in the same turn of the node, before any other input is handled."""
-        assert self._writing is None, "one decision after the other"
-        self._number += 1
-        self._writing = (self._number, done)
-        request = AppendRecords(self._number, self.partition, self.leader_epoch, Payload(batch))
+        assert self._writing is None, "the coordinator writes one decision at a time"
+        self._last_id += 1
+        self._writing = (self._last_id, done)
+        request = AppendRecords(self._last_id, self.partition, self.leader_epoch, Payload(batch))
         ctx.send(self._broker(ctx), request)
 
     def on_appended(self, answer: RecordsAppended, ctx: Context) -> None:
@@ -189,7 +189,7 @@ class CoordinatorRuntime:
     def committed(self, hw: int) -> list[DeferredReply]:
         """Update the high watermark and `loaded`. Return the answers that may be sent now."""
         self.hw = max(self.hw, hw)
-        self.loaded = self.loaded or (self._position >= self._goal and self.hw >= self._goal)
+        self.loaded = self.loaded or (self._position >= self._load_until and self.hw >= self._load_until)
         return self._take(lambda delayed: delayed.end <= self.hw)
 
     def take_timed_out(self, now: Millis) -> list[DeferredReply]:

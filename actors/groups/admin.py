@@ -42,10 +42,10 @@ def describe(group: Group, state: str, request: DescribeGroup, topics: Topics) -
     """Answer a `DescribeGroup` request."""
     if not group.known:
         raise GroupRequestRefused(ErrorCode.GROUP_ID_NOT_FOUND, f"There is no group {request.group}.")
-    return GroupDescribed(request.id, ErrorCode.NONE, "", picture(group, state, topics))
+    return GroupDescribed(request.id, ErrorCode.NONE, "", description(group, state, topics))
 
 
-def picture(group: Group, state: str, topics: Topics) -> GroupDescription:
+def description(group: Group, state: str, topics: Topics) -> GroupDescription:
     """Return the description of a group with its members."""
     kind, protocol_type = _kind(group)
     if group.consumer is not None:

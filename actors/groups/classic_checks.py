@@ -63,7 +63,7 @@ def check_room(group: ClassicGroup, settings: GroupCoordinatorSettings) -> None:
     """Raise `GroupRequestRefused` if the group is full. Member ids that are assigned but not used yet count too
     (KAFKA-7641).
     """
-    if len(group.members) + len(group.promised) >= settings.max_members:
+    if len(group.members) + len(group.pending_members) >= settings.max_members:
         reason = f"Group {group.name} has {settings.max_members} members already."
         raise GroupRequestRefused(ErrorCode.GROUP_MAX_SIZE_REACHED, reason)
 
@@ -133,7 +133,7 @@ def leaver(group: ClassicGroup | ConsumerGroup | None, leaving: LeavingMember) -
         if name and name != known:
             return "", ErrorCode.FENCED_INSTANCE_ID
         name = known
-    known_here = name in group.members or (isinstance(group, ClassicGroup) and name in group.promised)
+    known_here = name in group.members or (isinstance(group, ClassicGroup) and name in group.pending_members)
     return name, ErrorCode.NONE if known_here else ErrorCode.UNKNOWN_MEMBER_ID
 
 

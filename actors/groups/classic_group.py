@@ -86,9 +86,9 @@ class ClassicGroup:
         self.leader = ""
         self.members: dict[str, LiveMember] = {}  # in the order in which they joined
         self.static: dict[str, str] = {}
-        self.promised: dict[str, None] = {}  # member ids that were assigned, but have not joined yet
+        self.pending_members: dict[str, None] = {}  # member ids that were assigned, but have not joined yet
         self._joined: set[str] = set()  # members with a waiting JoinGroup request
-        self._knowing: Counter[str] = Counter()  # how many members support each protocol
+        self._protocol_support: Counter[str] = Counter()  # how many members support each protocol
         if value is not None:
             self._load(value)
 
@@ -135,21 +135,21 @@ class ClassicGroup:
 
     def add(self, member: LiveMember) -> None:
         """Add a member. The first member becomes the leader."""
-        self.promised.pop(member.member, None)
+        self.pending_members.pop(member.member, None)
         self.members[member.member] = member
-        self._knowing.update(_names(member.protocols))
+        self._protocol_support.update(_names(member.protocols))
         if member.instance:
             self.static[member.instance] = member.member
         self.leader = self.leader or member.member
 
     def remove(self, name: str) -> LiveMember | None:
         """Remove a member. If it was the leader, the member that joined first among the others becomes the leader."""
-        self.promised.pop(name, None)
+        self.pending_members.pop(name, None)
         member = self.members.pop(name, None)
         if member is None:
             return None
         self._joined.discard(name)
-        self._knowing.subtract(_names(member.protocols))
+        self._protocol_support.subtract(_names(member.protocols))
         if self.static.get(member.instance) == name:
             del self.static[member.instance]
         if self.leader == name:
@@ -179,8 +179,8 @@ class ClassicGroup:
 
     def know(self, member: LiveMember, protocols: list[JoinProtocol]) -> None:
         """Set the protocols that a member supports."""
-        self._knowing.subtract(_names(member.protocols))
-        self._knowing.update(_names(protocols))
+        self._protocol_support.subtract(_names(member.protocols))
+        self._protocol_support.update(_names(protocols))
         member.protocols = protocols
 
     def fits(self, protocol_type: str, protocols: list[JoinProtocol], without: str = "") -> bool:
@@ -192,14 +192,14 @@ class ClassicGroup:
         if not others:
             return True
         known = set() if left_out is None else _names(left_out.protocols)
-        common = any(self._knowing[name] - (name in known) == others for name in _names(protocols))
+        common = any(self._protocol_support[name] - (name in known) == others for name in _names(protocols))
         return protocol_type == self.protocol_type and common
 
     def elect_protocol(self) -> str:
         """Return the protocol that most members prefer among those that all support. In a tie the preference of the
         oldest member decides.
         """
-        common = {name for name, count in self._knowing.items() if count == len(self.members)}
+        common = {name for name, count in self._protocol_support.items() if count == len(self.members)}
         votes = Counter(
             next(each.name for each in member.protocols if each.name in common) for member in self.members.values()
         )
@@ -210,7 +210,7 @@ class ClassicGroup:
     @property
     def all_joined(self) -> bool:
         """Whether all expected members have joined."""
-        return not self.promised and len(self._joined) == len(self.members)
+        return not self.pending_members and len(self._joined) == len(self.members)
 
     @property
     def rebalance_timeout_ms(self) -> int:

@@ -113,7 +113,7 @@ class ClassicGroupRequests:
             self._join_static(group, sender, request, ctx)
         elif not request.member:
             self._join_new(group, sender, request, ctx)
-        elif request.member in group.promised:
+        elif request.member in group.pending_members:
             self._admit(group, request.member, sender, request, ctx)
         else:
             self._rejoin(group, sender, request, ctx)
@@ -126,7 +126,7 @@ class ClassicGroupRequests:
             return
         if not group.fits(request.protocol_type, request.protocols):
             raise inconsistent(group.name)
-        group.promised[name] = None
+        group.pending_members[name] = None
         self.sessions.renew((group.name, name), sender, request.session_timeout_ms, ctx.now)
         if group.state is ClassicState.PREPARING:
             self.sessions.shorten((group.name, name), Millis(ctx.now + NEW_ID_MS))
@@ -266,7 +266,7 @@ class ClassicGroupRequests:
                 self._expect(group, member, ctx)
                 refused = rebalancing()
                 ctx.send(asked.sender, refusal(asked.request, refused.error, refused.reason))
-        for name in group.promised:
+        for name in group.pending_members:
             self.sessions.shorten((group.name, name), Millis(ctx.now + NEW_ID_MS))
         group.state = ClassicState.PREPARING
         self._rounds.set(group.name, Millis(ctx.now + (delay or group.rebalance_timeout_ms)))
@@ -286,7 +286,7 @@ class ClassicGroupRequests:
         self._delayed.discard(group.name)
         away = [name for name, member in group.members.items() if member.joining is None and not member.instance]
         self._remove(group, dict.fromkeys(away, "it did not rejoin in time"), ctx)
-        group.promised.clear()
+        group.pending_members.clear()
         present = [name for name, member in group.members.items() if member.joining is not None]
         if group.members and not present:
             self._rounds.set(group.name, Millis(ctx.now + group.rebalance_timeout_ms))
@@ -303,7 +303,7 @@ class ClassicGroupRequests:
                 continue
             asked = member.joining
             group.let_join(member, None)
-            assert isinstance(asked.request, JoinGroup), "who joins has asked to"
+            assert isinstance(asked.request, JoinGroup), "the delayed request of a joining member is a JoinGroup"
             replies.append((asked.sender, self._joined(group, name, asked.request)))
             self._expect(group, member, ctx)
         self._rounds.set(group.name, Millis(ctx.now + group.rebalance_timeout_ms))
@@ -328,7 +328,7 @@ class ClassicGroupRequests:
     def _sync(self, sender: Address, request: SyncGroup, ctx: Context) -> None:
         group = self._groups.get(request.group)
         member = member_of(group, request, request.member, request.instance)
-        assert group is not None, "it has a member"
+        assert group is not None, "a group with a member exists"
         check_generation(group, request.generation)
         if request.protocol_type and request.protocol_type != group.protocol_type:
             raise inconsistent(group.name)
@@ -360,7 +360,7 @@ class ClassicGroupRequests:
         for member in group.members.values():
             if member.syncing is not None:
                 asked, member.syncing = member.syncing, None
-                assert isinstance(asked.request, SyncGroup), "who syncs has asked to"
+                assert isinstance(asked.request, SyncGroup), "the delayed request of a syncing member is a SyncGroup"
                 self._expect(group, member, ctx)
                 replies.append((asked.sender, self._synced(group, member, asked.request)))
         event = GroupAssigned(
@@ -400,7 +400,7 @@ class ClassicGroupRequests:
     def _beat(self, sender: Address, request: ClassicHeartbeat, ctx: Context) -> None:
         group = self._groups.get(request.group)
         member_of(group, request, request.member, request.instance)
-        assert group is not None, "it has a member"
+        assert group is not None, "a group with a member exists"
         check_generation(group, request.generation)
         self._renew_session(group, request.member, sender, ctx)
         if group.state is ClassicState.PREPARING:
@@ -448,7 +448,7 @@ class ClassicGroupRequests:
         """Remove a group that has no members and no records."""
         stored = self._shard.groups.get(group.name)
         nothing = stored is None or stored.classic is None
-        if nothing and not group.members and not group.promised and group.state is ClassicState.EMPTY:
+        if nothing and not group.members and not group.pending_members and group.state is ClassicState.EMPTY:
             self._groups.pop(group.name, None)
 
     def _emit(self, name: str, events: list[Event], ctx: Context) -> None:
@@ -502,7 +502,7 @@ class ClassicGroupRequests:
 
     def _silent(self, name: str, member: str, ctx: Context) -> None:
         group = self._groups.get(name)
-        if group is None or (member not in group.members and member not in group.promised):
+        if group is None or (member not in group.members and member not in group.pending_members):
             return
         live = group.members.get(member)
         if live is not None and (live.joining is not None or live.syncing is not None):
@@ -559,7 +559,7 @@ class ClassicGroupRequests:
             self._rounds.drop(name)
             self._delayed.discard(name)
             self._unsynced.pop(name, None)
-            for member in [*group.members, *group.promised]:
+            for member in [*group.members, *group.pending_members]:
                 self._forget((name, member))
 
     def drop(self) -> list[tuple[Address, GroupRequest]]:

@@ -408,7 +408,7 @@ class ConsumerGroupDraft:
     @property
     def changes(self) -> Mapping[str, Member | None]:
         """The members that this draft has changed; None: removed."""
-        assert isinstance(self.state.members, Overlay), "it is a draft"
+        assert isinstance(self.state.members, Overlay), "a draft keeps its members in an overlay"
         return self.state.members.changes
 
 

@@ -97,11 +97,13 @@ class ConsumerGroupHeartbeats:
         self._topics = shard.topics
         self.sessions = MemberSessions()
         self._revocations: Deadlines[Place] = Deadlines()
-        self._steps: Deadlines[Place] = Deadlines()  # until when classic members must send JoinGroup or SyncGroup
-        self._waits: Deadlines[Place] = Deadlines()
+        self._classic_step_deadlines: Deadlines[Place] = (
+            Deadlines()
+        )  # until when classic members must send JoinGroup or SyncGroup
+        self._delay_deadlines: Deadlines[Place] = Deadlines()
         self._plans: Deadlines[str] = Deadlines()
-        self._waiting: dict[str, dict[str, DelayedHeartbeat]] = {}
-        self._told: dict[Place, _LastReply] = {}
+        self._delayed: dict[str, dict[str, DelayedHeartbeat]] = {}
+        self._last_replies: dict[Place, _LastReply] = {}
         # By group: the group epoch, and the leaders that did not deliver a legal plan for it.
         self._failed: dict[str, tuple[int, list[str]]] = {}
         self._assigned_at: dict[str, Millis] = {}  # by group: when the newest assignment was made
@@ -127,7 +129,7 @@ class ConsumerGroupHeartbeats:
             if request.wait_ms > 0:
                 self._wait(group, waiting, ctx)
             else:
-                assert group.consumer is not None, "only members are idle"
+                assert group.consumer is not None, "an idle member belongs to a consumer group"
                 answer = self._answer(group, group.consumer, waiting, ctx)
                 self._shard.write(group.name, CoordinatorResult(replies=[(sender, answer)]), ctx, None)
             return
@@ -223,20 +225,20 @@ class ConsumerGroupHeartbeats:
     def await_step(self, place: Place, member: Member, ctx: Context) -> None:
         """Start the rebalance timeout of a classic member, unless it is running."""
         if not self.awaits_step(place):
-            self._steps.set(place, Millis(ctx.now + member.rebalance_timeout_ms))
+            self._classic_step_deadlines.set(place, Millis(ctx.now + member.rebalance_timeout_ms))
 
     def awaits_step(self, place: Place) -> bool:
         """Whether a classic member must still send JoinGroup or SyncGroup."""
-        return self._steps.at(place) is not None
+        return self._classic_step_deadlines.at(place) is not None
 
     def step_taken(self, place: Place) -> None:
         """Stop the rebalance timeout of a classic member."""
-        self._steps.drop(place)
+        self._classic_step_deadlines.drop(place)
 
     def forget_group(self, name: str, members: Iterable[str]) -> None:
         """Forget a stable group that has become a classic one."""
         self._assigned_at.pop(name, None)
-        self._waiting.pop(name, None)
+        self._delayed.pop(name, None)
         for member in members:
             self._forget((name, member))
 
@@ -245,13 +247,13 @@ class ConsumerGroupHeartbeats:
     def _wait(self, group: Group, waiting: DelayedHeartbeat, ctx: Context) -> None:
         place = (group.name, waiting.request.member)
         wait = min(waiting.request.wait_ms, self.session_ms // 3)
-        self._waiting.setdefault(group.name, {})[waiting.request.member] = waiting
-        self._waits.set(place, Millis(ctx.now + wait))
+        self._delayed.setdefault(group.name, {})[waiting.request.member] = waiting
+        self._delay_deadlines.set(place, Millis(ctx.now + wait))
 
     def _unanswered(self, group: Group, member: str) -> None:
         """Drop the earlier waiting heartbeat of this member: it gets no answer any more."""
-        self._waiting.get(group.name, {}).pop(member, None)
-        self._waits.drop((group.name, member))
+        self._delayed.get(group.name, {}).pop(member, None)
+        self._delay_deadlines.drop((group.name, member))
 
     def _has_news(self, group: str, state: ConsumerGroup, waiting: DelayedHeartbeat) -> bool:
         """Whether the member needs an answer now, because its state has changed since the last answer that it has
@@ -270,7 +272,7 @@ class ConsumerGroupHeartbeats:
 
     def _confirmed_reply(self, group: str, request: GroupHeartbeat) -> _LastReply | None:
         """Return the last answer if the member has confirmed it. None: there was no answer, or it may be lost."""
-        told = self._told.get((group, request.member))
+        told = self._last_replies.get((group, request.member))
         return told if told is not None and request.heard >= told.sequence else None
 
     def _answer(
@@ -295,7 +297,7 @@ class ConsumerGroupHeartbeats:
         task = None
         if _task_of(state, request.member) >= 0:
             task = (draft or ConsumerGroupDraft(group, self._topics, ctx.wall)).task()
-        self._told[group.name, request.member] = _LastReply(
+        self._last_replies[group.name, request.member] = _LastReply(
             request.sequence, member.epoch, member.assigned, -1 if task is None else task.group_epoch
         )
         return GroupHeartbeatDone(
@@ -357,7 +359,7 @@ class ConsumerGroupHeartbeats:
         epoch, failed = self._failed.get(name, (-1, []))
         due = self._assignment_due(name, len(draft.state.members))
         draft.conclude(failed if epoch == draft.state.value.epoch and not draft.causes else (), ctx.now >= due)
-        waiting = self._waiting.get(name, {})
+        waiting = self._delayed.get(name, {})
         speaker = "" if fresh is None else fresh.request.member
 
         def heartbeat_of(member: str) -> DelayedHeartbeat | None:
@@ -440,7 +442,7 @@ class ConsumerGroupHeartbeats:
         are still in the group, so their removal is scheduled again.
         """
         for member in answered:
-            self._told.pop((name, member), None)
+            self._last_replies.pop((name, member), None)
         self._shard.recheck_topics_later(name, ctx)
         group = self._shard.groups.get(name)
         if group is None or group.consumer is None:
@@ -471,11 +473,17 @@ class ConsumerGroupHeartbeats:
     @property
     def timeouts(self) -> tuple[Deadlines[Place] | Deadlines[str], ...]:
         """The deadlines at which the coordinator gives up on members."""
-        return self.sessions.ends, self._revocations, self._steps, self._plans
+        return self.sessions.ends, self._revocations, self._classic_step_deadlines, self._plans
 
     def next_deadline(self) -> Millis | None:
         """Return the time at which `on_deadline` must be called next."""
-        clocks = (self._revocations, self._steps, self._waits, self._plans, self._assignments)
+        clocks = (
+            self._revocations,
+            self._classic_step_deadlines,
+            self._delay_deadlines,
+            self._plans,
+            self._assignments,
+        )
         found = (self.sessions.next_expiry(), *(clock.next() for clock in clocks))
         return min((at for at in found if at is not None), default=None)
 
@@ -483,7 +491,7 @@ class ConsumerGroupHeartbeats:
         """Answer heartbeats that have waited long enough, and remove members whose timeouts have expired. If this timer
         is `late`, the process was paused and may have unread heartbeats, so no member is removed.
         """
-        for name, member in self._waits.due(ctx.now):
+        for name, member in self._delay_deadlines.due(ctx.now):
             self._shard.when_writable(partial(self._waited, name, member), ctx)
         if late:
             return
@@ -493,7 +501,7 @@ class ConsumerGroupHeartbeats:
             silent.setdefault(name, {})[member] = how
         for name, member in self._revocations.due(ctx.now):
             silent.setdefault(name, {})[member] = "did not give up its partitions in time"
-        for name, member in self._steps.due(ctx.now):
+        for name, member in self._classic_step_deadlines.due(ctx.now):
             silent.setdefault(name, {})[member] = "did not rejoin in time"
         for name, members in silent.items():
             self._shard.when_writable(partial(self._remove_members, name, members), ctx)
@@ -504,7 +512,7 @@ class ConsumerGroupHeartbeats:
 
     def _waited(self, name: str, member: str, ctx: Context) -> None:
         """Answer a heartbeat that has waited long enough."""
-        waiting = self._waiting.get(name, {}).pop(member, None)
+        waiting = self._delayed.get(name, {}).pop(member, None)
         group = self._shard.groups.get(name)
         if waiting is None or group is None or group.consumer is None or member not in group.consumer.members:
             return
@@ -558,16 +566,16 @@ class ConsumerGroupHeartbeats:
 
     def drop(self) -> list[tuple[Address, GroupHeartbeat]]:
         """Another broker is the coordinator now. Return all waiting heartbeats."""
-        waiting = [each for members in self._waiting.values() for each in members.values()]
-        self._waiting.clear()
+        waiting = [each for members in self._delayed.values() for each in members.values()]
+        self._delayed.clear()
         return [(each.sender, each.request) for each in waiting]
 
     def _forget(self, place: Place) -> None:
         """Forget a member that was removed."""
         self.sessions.forget(place)
         self._revocations.drop(place)
-        self._steps.drop(place)
-        self._told.pop(place, None)
+        self._classic_step_deadlines.drop(place)
+        self._last_replies.pop(place, None)
 
 
 def _said(request: GroupHeartbeat) -> ReportedOwnership:

@@ -90,13 +90,13 @@ class GroupCoordinatorShard:
         self.classic = ClassicGroupRequests(self, settings)
         self.expiry = OffsetExpiry(self, settings)
         self._protocols = ProtocolSwitch(self, self.classic, self.heartbeats, self._serve)
-        self._room = room  # whether this broker may take another group
+        self._has_room = room  # whether this broker may take another group
         self._order = Order()
         self._loaded_at = Millis(-1)
-        self._pending = PendingOffsets()
+        self._pending_offsets = PendingOffsets()
         # Answers to changes by clients outside the groups.
-        self._remembered: OrderedDict[tuple[type, str, int], GroupReply] = OrderedDict()
-        self._looks: Deadlines[str] = Deadlines()  # when to check the topics of a group again
+        self._recent_replies: OrderedDict[tuple[type, str, int], GroupReply] = OrderedDict()
+        self._topic_checks: Deadlines[str] = Deadlines()  # when to check the topics of a group again
 
     @property
     def groups(self) -> Mapping[str, Group]:
@@ -105,7 +105,7 @@ class GroupCoordinatorShard:
     def members(self, group: str) -> int:
         live = self.classic.live(group)
         if live is not None:
-            return len(live.members) + len(live.promised)
+            return len(live.members) + len(live.pending_members)
         stored = self.groups.get(group)
         return 0 if stored is None else stored.size
 
@@ -131,7 +131,7 @@ class GroupCoordinatorShard:
         try:
             check_name(request)
             founds = isinstance(request, GroupHeartbeat | CommitOffsets | JoinGroup) and not group.known
-            if founds and self.classic.live(group.name) is None and not self._room():
+            if founds and self.classic.live(group.name) is None and not self._has_room():
                 reason = (
                     f"Group {group.name} cannot be made: its broker has {self.settings.max_groups} groups, "
                     "and takes no more. Delete groups that nobody uses."
@@ -180,10 +180,10 @@ class GroupCoordinatorShard:
         first, as on a connection to Kafka.
         """
         room = self.log.delayed < MAX_PARKED
-        if room and group.name in self._pending and self.log.owes(sender, OffsetsCommitted):
+        if room and group.name in self._pending_offsets and self.log.owes(sender, OffsetsCommitted):
             self.log.reply_when_committed(sender, fetch(group, group.offsets, request), ctx)
         else:
-            ctx.send(sender, fetch(group, self._pending.at_high_watermark(group), request))
+            ctx.send(sender, fetch(group, self._pending_offsets.at_high_watermark(group), request))
 
     # --- Changes by clients outside a group ---
 
@@ -193,19 +193,19 @@ class GroupCoordinatorShard:
         This works only for requests that name the leader epoch: their ids are random, so no two requests share an id.
         """
         named = request.leader_epoch >= 0 and not getattr(request, "member", "")
-        return self._remembered.get((type(request), request.group, request.id)) if named else None
+        return self._recent_replies.get((type(request), request.group, request.id)) if named else None
 
     def _change(self, request: GroupRequest, decision: CoordinatorResult, ctx: Context) -> None:
         """Write a change by a client that is not a member, and remember the answer until the leader epoch ends."""
         place = (type(request), request.group, request.id)
         if decision.entries and request.leader_epoch >= 0:
-            self._remembered[place] = decision.replies[0][1]
-            if len(self._remembered) > MAX_REMEMBERED:
-                self._remembered.popitem(last=False)
+            self._recent_replies[place] = decision.replies[0][1]
+            if len(self._recent_replies) > MAX_REMEMBERED:
+                self._recent_replies.popitem(last=False)
         self.write(request.group, decision, ctx, lambda ctx: self._forget(place))
 
     def _forget(self, place: tuple[type, str, int]) -> None:
-        self._remembered.pop(place, None)
+        self._recent_replies.pop(place, None)
 
     def _seen(self, group: Group) -> Group:
         """Return the group with its current state. For classic groups the log has only a part of this state."""
@@ -231,10 +231,10 @@ class GroupCoordinatorShard:
     @property
     def groups_to_recheck(self) -> set[str]:
         """The groups whose topics must be checked again."""
-        return set(self._looks.keys())
+        return set(self._topic_checks.keys())
 
     def recheck_topics_later(self, group: str, ctx: Context) -> None:
-        self._looks.set(group, Millis(ctx.now + LOOK_AGAIN_MS))
+        self._topic_checks.set(group, Millis(ctx.now + LOOK_AGAIN_MS))
 
     def write(
         self, group: str, decision: CoordinatorResult, ctx: Context, refused: Callable[[Context], None] | None
@@ -246,7 +246,7 @@ class GroupCoordinatorShard:
 
         def written(error: ErrorCode, reason: str, ctx: Context) -> None:
             if error is ErrorCode.NONE:
-                self._pending.appended(self.groups.get(group) or Group(group), decision.entries, self.log.end)
+                self._pending_offsets.appended(self.groups.get(group) or Group(group), decision.entries, self.log.end)
                 for entry in decision.entries:
                     self.states.apply(entry)
                 if group not in self.groups:
@@ -371,7 +371,7 @@ class GroupCoordinatorShard:
     def next_deadline(self) -> Millis | None:
         """Return the time at which `on_deadline` must be called next."""
         classic, expiry = self.classic.next_deadline(), self.expiry.next_deadline()
-        found = (self.heartbeats.next_deadline(), classic, expiry, self.log.next_timeout, self._looks.next())
+        found = (self.heartbeats.next_deadline(), classic, expiry, self.log.next_timeout, self._topic_checks.next())
         return min((at for at in found if at is not None), default=None)
 
     def on_deadline(self, late: bool, ctx: Context) -> None:
@@ -381,7 +381,7 @@ class GroupCoordinatorShard:
         self.heartbeats.on_deadline(late, ctx)
         self.classic.on_deadline(late, ctx)
         self.expiry.on_deadline(ctx)
-        for name in self._looks.due(ctx.now):
+        for name in self._topic_checks.due(ctx.now):
             self.topics_moved(name, ctx)
         for delayed in self.log.take_timed_out(ctx.now):
             reason = "Too few replicas are in sync: the change may still be committed later."
@@ -389,7 +389,7 @@ class GroupCoordinatorShard:
 
     def committed(self, hw: int, leased: bool, ctx: Context) -> None:
         """The high watermark has moved: send the answers that waited for it, if this broker still has its lease."""
-        self._pending.committed(hw)
+        self._pending_offsets.committed(hw)
         for delayed in self.log.committed(hw):
             if isinstance(delayed.what, Event):
                 ctx.emit(delayed.what)

@@ -69,12 +69,12 @@ class GroupCoordinator(Actor):
         self.shards: dict[Partition, GroupCoordinatorShard] = {}
         self._lease_until = Millis(-1)
         self._leased_at = Millis(-1)  # the last renewal of the lease: until then this broker was running and reachable
-        self._put_off = Millis(-2)  # when a late timer last put off removals, to a timer one millisecond later
+        self._postponed_at = Millis(-2)  # when a late timer last put off removals, to a timer one millisecond later
         # By partition: when this broker stopped coordinating it, and the time left of each session then.
         self._interrupted: dict[Partition, tuple[Millis, dict[Place, int]]] = {}
         # The groups to check after a change of topics, as (partition, leader epoch, group).
-        self._to_look_at: deque[tuple[Partition, int, str]] = deque()
-        self._due: Millis | None = None  # the time for which the deadline timer is set
+        self._groups_to_check: deque[tuple[Partition, int, str]] = deque()
+        self._timer_at: Millis | None = None  # the time for which the deadline timer is set
         self._matching = False  # the patterns timer is set
 
     def settled(self) -> bool:
@@ -282,18 +282,18 @@ class GroupCoordinator(Actor):
         """Return the groups of a partition that must still be checked after a change of topics."""
         shard = self.shards.get(partition)
         later = set() if shard is None else shard.groups_to_recheck
-        return later | {name for place, _, name in self._to_look_at if place == partition}
+        return later | {name for place, _, name in self._groups_to_check if place == partition}
 
     def _look_later(self, shard: GroupCoordinatorShard, names: Iterable[str], ctx: Context) -> None:
-        self._to_look_at += [(shard.log.partition, shard.log.leader_epoch, name) for name in names]
-        if self._to_look_at:
+        self._groups_to_check += [(shard.log.partition, shard.log.leader_epoch, name) for name in names]
+        if self._groups_to_check:
             ctx.set_timer(TopicsTimer(), 0)
 
     def _look_at_topics(self, ctx: Context) -> None:
         """Check a few groups at a time, since each may get a new assignment."""
         left = TURN_MEMBERS
-        while self._to_look_at and left > 0:
-            partition, epoch, name = self._to_look_at.popleft()
+        while self._groups_to_check and left > 0:
+            partition, epoch, name = self._groups_to_check.popleft()
             shard = self._shard(partition, epoch)
             if shard is None:
                 continue
@@ -302,8 +302,8 @@ class GroupCoordinator(Actor):
             if self._has_lease(ctx):
                 shard.topics_moved(name, ctx)
             else:
-                self._to_look_at.append((partition, epoch, name))
-        if self._to_look_at:
+                self._groups_to_check.append((partition, epoch, name))
+        if self._groups_to_check:
             ctx.set_timer(TopicsTimer(), 1 if self._has_lease(ctx) else LOOK_MS)
 
     def _match(self, ctx: Context) -> None:
@@ -324,13 +324,13 @@ class GroupCoordinator(Actor):
     # --- Deadlines ---
 
     def _on_deadline(self, ctx: Context) -> None:
-        due, self._due = self._due, None
+        due, self._timer_at = self._timer_at, None
         # On a busy machine every timer is late, so a deadline is put off only once.
-        late = due is not None and due > self._put_off + 1 and ctx.now - due > LATE_MS
+        late = due is not None and due > self._postponed_at + 1 and ctx.now - due > LATE_MS
         if late:
-            self._put_off = ctx.now
+            self._postponed_at = ctx.now
         if not self._has_lease(ctx):
-            self._due = Millis(ctx.now + LOOK_MS)
+            self._timer_at = Millis(ctx.now + LOOK_MS)
             ctx.set_timer(DeadlineTimer(), LOOK_MS)
             return
         for shard in list(self.shards.values()):
@@ -346,6 +346,6 @@ class GroupCoordinator(Actor):
         if at is None:
             return
         at = Millis(max(at, ctx.now + 1))
-        if self._due is None or at < self._due:
-            self._due = at
+        if self._timer_at is None or at < self._timer_at:
+            self._timer_at = at
             ctx.set_timer(DeadlineTimer(), at - ctx.now)

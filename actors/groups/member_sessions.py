@@ -28,8 +28,8 @@ class MemberSessions:
     def __init__(self) -> None:
         self.ends: Deadlines[Place] = Deadlines()
         self._routes: dict[Place, str] = {}
-        self._places: dict[str, dict[Place, None]] = {}  # by connection
-        self._gone: set[Place] = set()  # members whose connections have closed
+        self._members_by_connection: dict[str, dict[Place, None]] = {}  # by connection
+        self._disconnected: set[Place] = set()  # members whose connections have closed
         # Members whose sessions ran out during an interruption: its end, and the time that they got to return.
         self._overdue: dict[Place, tuple[Millis, int]] = {}
 
@@ -44,14 +44,14 @@ class MemberSessions:
             else:
                 del self._overdue[place]
         self.ends.set(place, Millis(now + session_ms))
-        self._gone.discard(place)
+        self._disconnected.discard(place)
         self._connect(place, node_of(sender))
 
     def _connect(self, place: Place, route: str) -> None:
         if self._routes.get(place) != route:
             self._leave(place)
             self._routes[place] = route
-            self._places.setdefault(route, {})[place] = None
+            self._members_by_connection.setdefault(route, {})[place] = None
 
     def expect(self, place: Place, until: Millis) -> None:
         """Set the end of a member's session, without a new request."""
@@ -69,7 +69,7 @@ class MemberSessions:
 
     def is_disconnected(self, place: Place) -> bool:
         """Whether the member's connection has closed, and it has sent nothing since."""
-        return place in self._gone
+        return place in self._disconnected
 
     def next_expiry(self) -> Millis | None:
         """Return the time at which the next session ends."""
@@ -85,12 +85,12 @@ class MemberSessions:
         `grace` returns the grace period of a member; None: its session stays as it is. Returns the members that used
         the connection last.
         """
-        places = [place for place in self._places.pop(route, {}) if self._routes.get(place) == route]
+        places = [place for place in self._members_by_connection.pop(route, {}) if self._routes.get(place) == route]
         for place in places:
             del self._routes[place]  # another connection may get the same name
             until, allowed = self.ends.at(place), grace(place)
             if until is not None and allowed is not None:
-                self._gone.add(place)
+                self._disconnected.add(place)
                 self.ends.set(place, Millis(min(until, now + allowed)))
         return places
 
@@ -105,7 +105,7 @@ class MemberSessions:
 
     def time_left(self, at: Millis) -> dict[Place, int]:
         """Return how long each session lasts from this time on. Grace periods are left out."""
-        return {place: until - at for place, until in self.ends.items() if place not in self._gone}
+        return {place: until - at for place, until in self.ends.items() if place not in self._disconnected}
 
     def carry_on(self, time_left: Mapping[Place, int], away_ms: int, now: Millis) -> None:
         """Shorten new sessions to the time that was left when the broker stopped coordinating, `away_ms` ago. After a
@@ -122,22 +122,22 @@ class MemberSessions:
             other.ends.set(place, until)
         if route is not None:
             other._connect(place, route)
-        if place in self._gone:
-            other._gone.add(place)
+        if place in self._disconnected:
+            other._disconnected.add(place)
         self.forget(place)
 
     def forget(self, place: Place) -> None:
         """Remove the session of a member."""
         self.ends.drop(place)
         self._overdue.pop(place, None)
-        self._gone.discard(place)
+        self._disconnected.discard(place)
         self._leave(place)
 
     def _leave(self, place: Place) -> None:
         route = self._routes.pop(place, None)
         if route is None:
             return
-        places = self._places.get(route, {})
+        places = self._members_by_connection.get(route, {})
         places.pop(place, None)
         if not places:
-            self._places.pop(route, None)
+            self._members_by_connection.pop(route, None)

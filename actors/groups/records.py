@@ -243,7 +243,7 @@ def grouped(partitions: Iterable[Partition]) -> list[TopicPartitions]:
 
 _SETS = ("assigned", "revoking", "target")
 _FIELDS = Member.__struct_fields__
-assert _StoredMember.__struct_fields__ == _FIELDS, "a member is stored as it is"
+assert _StoredMember.__struct_fields__ == _FIELDS, "the stored member has the fields of a member"
 
 
 def _encode(value: Value | None) -> bytes | None:

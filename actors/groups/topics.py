@@ -10,10 +10,10 @@ from .patterns.matching import PatternMatcher
 
 
 class Topics:
-    """The topics by id and by name. `whole` is True after the first complete report."""
+    """The topics by id and by name. `complete` is True after the first complete report."""
 
     def __init__(self) -> None:
-        self.whole = False
+        self.complete = False
         self.by_id: dict[TopicId, TopicName] = {}
         self.by_name: dict[str, TopicName] = {}
         self.patterns = PatternMatcher(self.by_name)
@@ -22,7 +22,7 @@ class Topics:
         """Apply a report of changes. Return the ids of the deleted topics."""
         gone = set(news.deleted)
         if news.whole:
-            self.whole = True
+            self.complete = True
             gone |= set(self.by_id) - {topic.id for topic in news.topics}
         for topic_id in gone:
             topic = self.by_id.pop(topic_id, None)

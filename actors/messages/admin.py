@@ -3,7 +3,7 @@
 Every change is an `AdminRequest`, which goes to the active controller. The controller remembers its answer for 10
 minutes by (client incarnation, id). So a client may repeat a request with the same id, for example after a lost answer.
 One request changes one topic or broker, or up to `MAX_PER_REQUEST` partitions; for more, the client sends several. The
-questions `DescribeConfigs` and `ListReassignments` go to any broker or controller.
+requests `DescribeConfigs` and `ListReassignments` go to any broker or controller.
 
 Names and types of configs and the numbers of their sources are Kafka's, so the Kafka listener need not translate them.
 """

@@ -86,9 +86,9 @@ class GroupDescription(Part, frozen=True):
 
 
 class GroupDescribed(GroupReply, frozen=True):
-    """The answer to `DescribeGroup`. `picture` is the description; it is None after GROUP_ID_NOT_FOUND."""
+    """The answer to `DescribeGroup`. `description` is None after GROUP_ID_NOT_FOUND."""
 
-    picture: GroupDescription | None = None
+    description: GroupDescription | None = None
 
 
 class DeleteGroup(GroupRequest, frozen=True):

@@ -74,11 +74,13 @@ class MetadataFollower:
         self.epoch = -1  # the highest controller epoch in any message
         self.active = -1  # the controller to ask first; -1: not known
         self.answered = False  # whether any controller has ever answered
-        self._early: dict[int, MetadataUpdate] = {}  # messages that came too early, by the offset that they continue
-        self._asked: FetchMetadata | None = None  # the unanswered request
-        self._at = ""  # the node to which it was sent
-        self._due = False  # a request will be sent within 50 ms
-        self._turn = 0
+        self._early_updates: dict[
+            int, MetadataUpdate
+        ] = {}  # messages that came too early, by the offset that they continue
+        self._request: FetchMetadata | None = None  # the unanswered request
+        self._request_endpoint = ""  # the node to which it was sent
+        self._request_scheduled = False  # a request will be sent within 50 ms
+        self._controller_index = 0
         self._next_id = 0
         self._pieces = SnapshotPieces()  # of a snapshot that is not complete yet
         self._changed: dict[Partition, None] | None = None  # None: all partitions
@@ -106,15 +108,15 @@ class MetadataFollower:
 
     def refresh(self, ctx: Context) -> None:
         """There may be newer metadata: ask soon, unless a request is already outstanding."""
-        if self._asked is None and not self._due:
-            self._due = True
+        if self._request is None and not self._request_scheduled:
+            self._request_scheduled = True
             ctx.set_timer(MetadataFetchDue(), ctx.random.randint(0, JITTER_MS))
 
     def on_peer_gone(self, node: str, ctx: Context) -> None:
         """A node has failed: if a request to it is outstanding, ask another controller."""
         if self.controllers.get(self.active) == node:
             self.active = -1
-        if self._asked is not None and self._at == node:
+        if self._request is not None and self._request_endpoint == node:
             self._ask(ctx)
 
     def on_update(self, update: MetadataUpdate, ctx: Context) -> bool:
@@ -133,7 +135,7 @@ class MetadataFollower:
 
     def on_range(self, answer: MetadataRange, ctx: Context) -> bool:
         """Handle the answer with a part of the metadata log."""
-        if self._asked is None or answer.id != self._asked.id:
+        if self._request is None or answer.id != self._request.id:
             return False
         self._settle(ctx)
         if answer.error is not ErrorCode.NONE:
@@ -145,12 +147,12 @@ class MetadataFollower:
             self._retry(ctx)
             return False
         self._apply_early()
-        self._go_on(before, ctx)
+        self._proceed(before, ctx)
         return self.image.end > before or self.caught_up > was
 
     def on_snapshot(self, answer: MetadataSnapshot, ctx: Context) -> bool:
         """Handle a piece of a snapshot. The last piece replaces the image."""
-        if self._asked is None or answer.id != self._asked.id:
+        if self._request is None or answer.id != self._request.id:
             return False
         self._settle(ctx)
         if not self._pieces.add(answer):
@@ -180,11 +182,11 @@ class MetadataFollower:
         """
         match timer:
             case MetadataFetchDue():
-                self._due = False
-                if self._asked is None:
+                self._request_scheduled = False
+                if self._request is None:
                     self._ask(ctx)
             case MetadataFetchLost():
-                self._asked, self.active = None, -1
+                self._request, self.active = None, -1
                 self._ask(ctx)
             case MetadataSilence():
                 self._await_frames(ctx)
@@ -198,31 +200,31 @@ class MetadataFollower:
     def _ask(self, ctx: Context) -> None:
         self._next_id += 1
         pieces = self._pieces
-        self._asked = FetchMetadata(self._next_id, self.cluster_id, self.image.end, pieces.end, pieces.position)
+        self._request = FetchMetadata(self._next_id, self.cluster_id, self.image.end, pieces.end, pieces.position)
         to = self._target()
-        self._at = node_of(to)
-        ctx.send(to, self._asked)
+        self._request_endpoint = node_of(to)
+        ctx.send(to, self._request)
         ctx.set_timer(MetadataFetchLost(), RETRY_MS + ctx.lateness.slack_ms // 2 + ctx.random.randint(0, JITTER_MS))
 
     def _target(self) -> Address:
         if self.active in self.controllers:
             return address(self.controllers[self.active], "controller")
-        self._turn += 1
+        self._controller_index += 1
         endpoints = list(self.controllers.values())
-        return address(endpoints[self._turn % len(endpoints)], "controller")
+        return address(endpoints[self._controller_index % len(endpoints)], "controller")
 
     def _settle(self, ctx: Context) -> None:
         """The outstanding request was answered: cancel its timeout."""
-        self._asked = None
+        self._request = None
         ctx.cancel_timer(MetadataFetchLost())
 
     def _retry(self, ctx: Context) -> None:
         """The answer could not be used: ask the next controller after a pause."""
         self.active = -1
-        self._due = True
+        self._request_scheduled = True
         ctx.set_timer(MetadataFetchDue(), RETRY_MS + ctx.random.randint(0, JITTER_MS))
 
-    def _go_on(self, before: int, ctx: Context) -> None:
+    def _proceed(self, before: int, ctx: Context) -> None:
         """Fetch the rest: at once if this answer brought new records, or after a pause if this controller is itself
         behind.
         """
@@ -252,16 +254,16 @@ class MetadataFollower:
             self._apply(update.records)
             self._apply_early()
             return
-        if len(self._early) >= MAX_EARLY:
-            self._early.clear()
-        self._early[update.previous] = update
+        if len(self._early_updates) >= MAX_EARLY:
+            self._early_updates.clear()
+        self._early_updates[update.previous] = update
 
     def _apply_early(self) -> None:
-        while self._early:
-            first = min(self._early)
+        while self._early_updates:
+            first = min(self._early_updates)
             if first > self.image.end:
                 return
-            update = self._early.pop(first)
+            update = self._early_updates.pop(first)
             if update.records is not None and update.offset > self.image.end:
                 self._apply(update.records)
 

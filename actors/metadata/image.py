@@ -333,7 +333,7 @@ class MetadataImage:
 
     # --- The whole image
 
-    def _picture(self) -> Snapshot:
+    def _description(self) -> Snapshot:
         return Snapshot(
             end=self.end,
             controller=self.controller,
@@ -354,11 +354,11 @@ class MetadataImage:
         """Return a hash of the whole state, which is equal on all nodes at the same offset. It costs as much as a
         snapshot.
         """
-        return blake2b(encode_snapshot(self._picture()), digest_size=16).hexdigest()
+        return blake2b(encode_snapshot(self._description()), digest_size=16).hexdigest()
 
     def to_snapshot(self) -> bytes:
         """Encode the whole state. Loading it replaces reading the log below `end`."""
-        return encode_snapshot(self._picture())
+        return encode_snapshot(self._description())
 
     @classmethod
     def from_snapshot(cls, data: bytes) -> MetadataImage:

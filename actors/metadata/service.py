@@ -3,7 +3,7 @@
 `MetadataSource` answers `FetchMetadata` with a range of the log, as whole batches of about 1 MiB. If the requested
 offset is below the start of the log, it sends a snapshot in pieces of 1 MiB. Pieces name the end offset of their
 snapshot. If the controller does not have this snapshot any more, it starts again with the present one. The functions
-below answer questions that clients can ask any broker.
+below answer requests that clients can ask any broker.
 """
 
 from __future__ import annotations

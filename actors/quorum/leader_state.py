@@ -43,7 +43,7 @@ class LeaderState:
         self.start = log.end  # the offset of this leader's LeaderChanged record
         self._persisted = persisted
         self._leading = LeaderRole(log, epoch, now)
-        self._heard: dict[int, Millis] = {}  # by voter: the time of its last fetch in this epoch
+        self._last_fetch_at: dict[int, Millis] = {}  # by voter: the time of its last fetch in this epoch
         self._delayed: dict[int, _DelayedFetch] = {}
 
     # --- Progress of the voters
@@ -67,10 +67,12 @@ class LeaderState:
         """Return the voters to which the leader must announce this epoch (again)."""
         others = [voter for voter in sorted(self.config.voters) if voter != self.config.id]
         absent = [voter for voter in others if voter not in self._delayed]
-        return [v for v in absent if v not in self._heard or now - self._heard_at(v) > self.config.election_min_ms]
+        return [
+            v for v in absent if v not in self._last_fetch_at or now - self._heard_at(v) > self.config.election_min_ms
+        ]
 
     def _heard_at(self, voter: int) -> Millis:
-        return self._heard.get(voter, self._leading.since)
+        return self._last_fetch_at.get(voter, self._leading.since)
 
     # --- Fetches
 
@@ -79,7 +81,7 @@ class LeaderState:
         caller must answer the fetch with `delay`.
         """
         wanted = fetch.wanted[0]
-        self._heard[fetch.replica] = ctx.now
+        self._last_fetch_at[fetch.replica] = ctx.now
         verdict = self._check(wanted, base)
         if isinstance(verdict, ErrorCode):
             self._reply(sender, fetch, self._part(verdict), ctx)
@@ -139,7 +141,7 @@ class LeaderState:
             records = Payload(self.log.read(wanted.offset, MAX_FETCH_BYTES, limit=self.log.end))
         # The longer wait of an idle voter does not count, or a leader that is cut off would renew leases for longer.
         longer_ms = max(0, self._wait_ms(delayed.fetch) - self.config.fetch_wait_ms)
-        self._heard[voter] = max(self._heard[voter], Millis(ctx.now - longer_ms))
+        self._last_fetch_at[voter] = max(self._last_fetch_at[voter], Millis(ctx.now - longer_ms))
         self._reply(delayed.sender, delayed.fetch, self._part(ErrorCode.NONE, hw=hw, records=records), ctx)
         return True
 

@@ -47,11 +47,11 @@ class QuorumLog:
     def __init__(self, settings: LogSettings) -> None:
         self.log: Log | None = None
         self.base = NOTHING
-        self.point = RecoveryPoint()
+        self.recovery_point = RecoveryPoint()
         self._settings = settings
         self._newest = NOTHING
         self._snapshots: Mapping[int, int] = {}
-        self._fresh = True  # this voter has never voted
+        self._never_voted = True  # this voter has never voted
         # The snapshot to load, and the flush generation at which the lowered recovery point is durable.
         self._loading: tuple[Generation, LogBase] | None = None
 
@@ -72,8 +72,8 @@ class QuorumLog:
         """Start to recover the log as a background job. `newest` is the snapshot that the owner has loaded; `snapshots`
         maps the ends of all snapshots to their epochs. `fresh`: this voter has never voted.
         """
-        self._newest, self._snapshots, self._fresh = newest, snapshots, fresh
-        known = self.point.read(ctx.disk, fresh=fresh)
+        self._newest, self._snapshots, self._never_voted = newest, snapshots, fresh
+        known = self.recovery_point.read(ctx.disk, fresh=fresh)
         ctx.submit(RecoverLog(DIRECTORY, known, settings=self._settings))
 
     @staticmethod
@@ -91,7 +91,7 @@ class QuorumLog:
             raise LostQuorumState(
                 f"the metadata log begins at {recovered.start}, no snapshot that reaches it can be read{MUST_NOT_VOTE}"
             )
-        if self._fresh and recovered.end > 0:  # a vote is always durable before the first record arrives
+        if self._never_voted and recovered.end > 0:  # a vote is always durable before the first record arrives
             raise LostQuorumState(f"{PATH} is missing{MUST_NOT_VOTE}")
         self._remove_damaged_topic_id(ctx.disk)
         self.log = Log.open(ctx.disk, DIRECTORY, METADATA_TOPIC_ID, self._settings, recovered)
@@ -128,7 +128,7 @@ class QuorumLog:
         """Replace the log by a durable snapshot from the leader, which must end beyond the end of this log."""
         assert self.log is not None
         assert base.end > self.log.end, f"a snapshot of {base.end} for a log that ends at {self.log.end}"
-        after = self.point.lower_to(0, disk)
+        after = self.recovery_point.lower_to(0, disk)
         self._loading = (after or Generation(0), base)
         if after is None:
             self._empty()
@@ -155,4 +155,4 @@ class QuorumLog:
     def checkpoint(self, disk: Disk) -> None:
         """Write the recovery point to disk, except while the log is being replaced."""
         if self.log is not None and self._loading is None:
-            self.point.raise_to(self.log.recovery_point, disk)
+            self.recovery_point.raise_to(self.log.recovery_point, disk)

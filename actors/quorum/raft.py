@@ -75,21 +75,21 @@ class Raft:
         self.voted_for = -1
         self.leader = -1
         self.hw = 0
-        self._behind = False  # the leader's log starts beyond the end of this one
+        self._needs_snapshot = False  # the leader's log starts beyond the end of this one
         self.epoch_start = -1  # the offset of this leader's LeaderChanged record; -1 while not leading
         self._persisted = Generation(0)  # the flush generation at which the present epoch and vote are durable
         self._granted: set[int] = set()
         self._heard_at = Millis(-1_000_000)  # the time of the last message from the leader of the present epoch
-        self._suspect = False  # a connection to the leader was refused: do not wait for the election timeout
+        self._leader_suspected = False  # a connection to the leader was refused: do not wait for the election timeout
         self._trusted_until: int | None = None  # the end of the fetch timeout; None while it does not run
-        self._pace = ElectionTimeout(config)
-        self._term: LeaderState | None = None  # None unless leading
+        self._election_timeout = ElectionTimeout(config)
+        self._leader_state: LeaderState | None = None  # None unless leading
         self._following: FollowerRole | None = None
         self._fetch_id = 0
-        self._asking: int | None = None  # the id of the unanswered fetch
+        self._fetch_in_flight: int | None = None  # the id of the unanswered fetch
         self._wait_ms = config.fetch_wait_ms  # how long the leader may delay the last fetch
-        self._unasked = False  # a fetch must be sent as soon as the truncation of the log is durable
-        self._told_durable = 0  # the end of the durable log that was last reported to the leader
+        self._fetch_after_flush = False  # a fetch must be sent as soon as the truncation of the log is durable
+        self._reported_durable_end = 0  # the end of the durable log that was last reported to the leader
         self._records = QuorumLog(config.settings)
 
     # --- Requests of the owner ---
@@ -109,7 +109,7 @@ class Raft:
         """Whether this voter needs a snapshot, because the leader's log starts beyond the end of its own. The owner
         then calls `load`.
         """
-        return self._behind and not self._records.loading
+        return self._needs_snapshot and not self._records.loading
 
     @property
     def log_end(self) -> int:
@@ -123,7 +123,7 @@ class Raft:
 
     def confirmed(self, now: Millis) -> bool:
         """Whether this voter leads, and a majority has fetched from it a short time ago."""
-        return self._term is not None and not self._term.silent(now, self.config.confirmed_ms)
+        return self._leader_state is not None and not self._leader_state.silent(now, self.config.confirmed_ms)
 
     def read(self, offset: int, max_bytes: int) -> bytes:
         """Return whole committed batches from `offset` on; empty at the high watermark."""
@@ -133,10 +133,10 @@ class Raft:
 
     def append(self, batch: bytes, ctx: Context) -> int:
         """Append a decision as the leader. It is committed when `hw` reaches the returned end."""
-        assert self._term is not None and self.log is not None, "only the leader appends"
+        assert self._leader_state is not None and self.log is not None, "only the leader appends"
         appended = self.log.append(bytearray(batch), self.epoch, ctx.wall)
         self._advance_hw(ctx)
-        self._term.answer_all(self.hw, ctx)
+        self._leader_state.answer_all(self.hw, ctx)
         return appended.last_offset + 1
 
     def trim(self, base: LogBase) -> None:
@@ -146,13 +146,13 @@ class Raft:
 
     def load(self, base: LogBase, ctx: Context) -> None:
         """Replace the log by a durable snapshot from the leader. This may take until the next flush."""
-        assert self._term is None, "who leads has everything"
+        assert self._leader_state is None, "a leader never loads a snapshot"
         self._records.load(base, ctx.disk)
         if not self._records.loading:
             self._loaded(ctx)
 
     def _loaded(self, ctx: Context) -> None:
-        self._behind = False
+        self._needs_snapshot = False
         self.hw = max(self.hw, self.log_start)
         if self.role == "recovering":
             self._begin(ctx)
@@ -161,9 +161,9 @@ class Raft:
 
     def resign(self, ctx: Context) -> None:
         """Stop leading, and name the follower with the longest durable log as successor."""
-        if self._term is None:
+        if self._leader_state is None:
             return
-        ends = {voter: self._term.durable(voter) for voter in self.voters if voter != self.id}
+        ends = {voter: self._leader_state.durable(voter) for voter in self.voters if voter != self.id}
         successors = sorted(ends, key=lambda voter: (-ends[voter], voter))
         for voter in successors:
             self._send(voter, EndEpoch(self.config.cluster_id, self.epoch, self.id, successors), ctx)
@@ -179,7 +179,7 @@ class Raft:
         """
         state = quorum_state.read(ctx.disk) or QuorumState()
         self.epoch, self.voted_for = state.epoch, state.voted_for
-        self._pace.leader_known(state.epoch)
+        self._election_timeout.leader_known(state.epoch)
         if state.epoch > 0:  # what the last process wrote may only be in the page cache, so write it again
             self._persisted = quorum_state.write(ctx.disk, state)
         self._records.recover(newest, snapshots or {}, ctx, fresh=ctx.disk.size(quorum_state.PATH) is None)
@@ -230,12 +230,12 @@ class Raft:
             case ElectionTimer():
                 self._on_election_timeout(ctx)
             case FetchTimer():
-                self._asking = None
+                self._fetch_in_flight = None
                 self._fetch(ctx)
             case LeaderTimer():
                 self._on_leader_timer(ctx)
-            case ParkedTimer() if self._term is not None:
-                self._term.answer(timer.voter, self.hw, ctx, anyway=True)
+            case ParkedTimer() if self._leader_state is not None:
+                self._leader_state.answer(timer.voter, self.hw, ctx, anyway=True)
             case ParkedTimer():
                 pass  # this voter does not lead any more
             case CheckpointTimer():
@@ -257,27 +257,27 @@ class Raft:
             self._granted.add(self.id)
             self._count_votes(ctx)
         if self._following is not None:
-            if self._following.synced(generation) or self._unasked:
+            if self._following.synced(generation) or self._fetch_after_flush:
                 self._fetch(ctx)
-            elif moved and self._asking is not None and self.log.durable_end > self._told_durable:
-                self._told_durable = self.log.durable_end
+            elif moved and self._fetch_in_flight is not None and self.log.durable_end > self._reported_durable_end:
+                self._reported_durable_end = self.log.durable_end
                 part = SyncedPartition(METADATA, self.epoch, self.log.durable_end)
                 self._send(self.leader, Synced(self.id, -1, self.config.directory_id, [part]), ctx)
-        if moved and self._term is not None:
+        if moved and self._leader_state is not None:
             self._advance_hw(ctx)
 
     # --- Roles ---
 
     def _become(self, role: Role, ctx: Context) -> None:
         """Change the role, and drop everything that belongs to the old one."""
-        if self._term is not None:
-            self._term.refuse_all(ctx)
+        if self._leader_state is not None:
+            self._leader_state.refuse_all(ctx)
             ctx.cancel_timer(LeaderTimer())
-        self._term = None
+        self._leader_state = None
         self.epoch_start = -1
         if role not in ("following", "prospective"):
             self._following = None
-            self._asking = None
+            self._fetch_in_flight = None
             ctx.cancel_timer(FetchTimer())
         self._granted = set()
         self.role = role
@@ -312,27 +312,27 @@ class Raft:
         self.leader = leader
         if epoch > self.epoch:
             self._persist(epoch, -1, ctx)
-        self._suspect = False
-        self._behind = False
+        self._leader_suspected = False
+        self._needs_snapshot = False
         self._on_leader_contact(ctx, direct=announced)
         self._copy(ctx)
 
     def _copy(self, ctx: Context) -> None:
         """Fetch from the leader, starting at the end of this log."""
         assert self.log is not None
-        lower = partial(self._records.point.lower_to, disk=ctx.disk)
+        lower = partial(self._records.recovery_point.lower_to, disk=ctx.disk)
         self._following = FollowerRole(METADATA, self.log, self.epoch, self.hw, lower)
-        self._asking = None
+        self._fetch_in_flight = None
         self._fetch(ctx)
 
     def _on_leader_contact(self, ctx: Context, *, direct: bool = True) -> None:
         self._heard_at = ctx.now
-        self._suspect = False
-        self._pace.leader_known(self.epoch)
+        self._leader_suspected = False
+        self._election_timeout.leader_known(self.epoch)
         if not direct:
             self._reset_election(ctx)
             return
-        timeout = self._pace.fetch_timeout(ctx.random)
+        timeout = self._election_timeout.fetch_timeout(ctx.random)
         self._trusted_until = ctx.now + timeout
         ctx.set_timer(ElectionTimer(), timeout)
 
@@ -341,12 +341,12 @@ class Raft:
         (`election_timeout`).
         """
         self._trusted_until = None
-        delay = self._pace.next_timeout(self.epoch, ctx.random) + ctx.lateness.slack_ms // 2
+        delay = self._election_timeout.next_timeout(self.epoch, ctx.random) + ctx.lateness.slack_ms // 2
         if len(self.voters) == 1 and self.role != "candidate":  # a candidate must wait until its own vote is durable
             delay = 0
         elif soon:
             others = sorted(voter for voter in self.voters if voter != self.leader)
-            delay = self._pace.pre_vote_delay(others.index(self.id), ctx.random)
+            delay = self._election_timeout.pre_vote_delay(others.index(self.id), ctx.random)
         ctx.set_timer(ElectionTimer(), delay)
 
     # --- Elections ---
@@ -362,8 +362,8 @@ class Raft:
             return
         self._become("prospective", ctx)
         self._granted = {self.id}
-        self._pace.pre_vote_started()
-        self._reset_election(ctx, soon=self._suspect)
+        self._election_timeout.pre_vote_started()
+        self._reset_election(ctx, soon=self._leader_suspected)
         self._ask_votes(pre=True, ctx=ctx)
         self._count_votes(ctx)
 
@@ -426,7 +426,7 @@ class Raft:
         if self.role == "leading":
             return True
         recently = self.config.election_min_ms + self._wait_ms - self.config.fetch_wait_ms + ctx.lateness.slack_ms
-        return self.leader >= 0 and not self._suspect and ctx.now - self._heard_at < recently
+        return self.leader >= 0 and not self._leader_suspected and ctx.now - self._heard_at < recently
 
     def _on_voted(self, reply: Voted, ctx: Context) -> None:
         voter = self.voters.get(reply.voter)
@@ -434,7 +434,11 @@ class Raft:
             return
         if reply.epoch > self.epoch:
             self._unattach(reply.epoch, ctx, f"controller {reply.voter} is in the newer epoch {reply.epoch}")
-        if reply.leader >= 0 and reply.epoch == self.epoch and not (self._suspect and reply.leader == self.leader):
+        if (
+            reply.leader >= 0
+            and reply.epoch == self.epoch
+            and not (self._leader_suspected and reply.leader == self.leader)
+        ):
             if self.leader != reply.leader:
                 self._follow(reply.epoch, reply.leader, ctx)
             if self.role == "following":
@@ -458,9 +462,9 @@ class Raft:
         assert self.log is not None and self.role == "candidate"
         self._become("leading", ctx)
         self.leader = self.id
-        self._pace.leader_known(self.epoch)
+        self._election_timeout.leader_known(self.epoch)
         ctx.cancel_timer(ElectionTimer())
-        self._term = LeaderState(self.config, self.log, self.epoch, self._persisted, ctx.now)
+        self._leader_state = LeaderState(self.config, self.log, self.epoch, self._persisted, ctx.now)
         self.epoch_start = self.log.end
         ctx.emit(
             QuorumLeaderElected(
@@ -471,7 +475,7 @@ class Raft:
         self._on_leader_timer(ctx)
 
     def _on_leader_timer(self, ctx: Context) -> None:
-        term = self._term
+        term = self._leader_state
         if term is None:
             return
         unaware = term.unaware(ctx.now)
@@ -485,11 +489,11 @@ class Raft:
         ctx.set_timer(LeaderTimer(), max(self.config.retry_ms, 0 if unaware else self.config.idle_fetch_wait_ms))
 
     def _advance_hw(self, ctx: Context) -> None:
-        assert self._term is not None
-        hw = self._term.high_watermark(self.hw)
+        assert self._leader_state is not None
+        hw = self._leader_state.high_watermark(self.hw)
         if hw > self.hw:
             self.hw = hw
-            self._term.answer_all(hw, ctx)
+            self._leader_state.answer_all(hw, ctx)
 
     def _on_fetch(self, sender: Address, fetch: Fetch, ctx: Context) -> None:
         voter = self.voters.get(fetch.replica)
@@ -501,37 +505,37 @@ class Raft:
             error = ErrorCode.FENCED_LEADER_EPOCH
         elif wanted.leader_epoch > self.epoch:
             error = ErrorCode.UNKNOWN_LEADER_EPOCH
-        elif self._term is None:
+        elif self._leader_state is None:
             error = ErrorCode.NOT_LEADER_OR_FOLLOWER
-        if error is not ErrorCode.NONE or self._term is None or wanted.partition != METADATA:
+        if error is not ErrorCode.NONE or self._leader_state is None or wanted.partition != METADATA:
             part = FetchedPartition(METADATA, error, self.epoch, -1, -1, leader=self.leader)
             reply_to_fetch(sender, fetch, part, self._persisted, ctx)
-        elif self._term.on_fetch(sender, fetch, self._records.base, ctx):
+        elif self._leader_state.on_fetch(sender, fetch, self._records.base, ctx):
             self._advance_hw(ctx)
-            self._term.delay(fetch.replica, self.hw, ctx)
+            self._leader_state.delay(fetch.replica, self.hw, ctx)
 
     def _on_synced_message(self, message: Synced, ctx: Context) -> None:
         voter = self.voters.get(message.replica)
-        if self._term is None or voter is None or voter.directory_id != message.directory_id:
+        if self._leader_state is None or voter is None or voter.directory_id != message.directory_id:
             return
         for part in message.partitions:
-            if part.partition == METADATA and self._term.on_synced(message.replica, part, ctx.now):
+            if part.partition == METADATA and self._leader_state.on_synced(message.replica, part, ctx.now):
                 self._advance_hw(ctx)
 
     # --- Following ---
 
     def _fetch(self, ctx: Context, *, idle: bool = False) -> None:
         following = self._following
-        if following is None or self._asking is not None or self.leader < 0:
+        if following is None or self._fetch_in_flight is not None or self.leader < 0:
             return
         wanted = None if self._records.loading else following.next_fetch()
-        self._unasked = wanted is None
+        self._fetch_after_flush = wanted is None
         if wanted is None:
             return  # wait until the truncation of the log is durable
         wanted = replace(wanted, last_epoch=self._records.last_epoch)
         self._fetch_id += 1
-        self._asking = self._fetch_id
-        self._told_durable = wanted.durable
+        self._fetch_in_flight = self._fetch_id
+        self._reported_durable_end = wanted.durable
         self._wait_ms = self.config.idle_fetch_wait_ms if idle else self.config.fetch_wait_ms
         fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self._wait_ms, [wanted])
         self._send(self.leader, fetch, ctx)
@@ -539,9 +543,9 @@ class Raft:
 
     def _on_fetched(self, answer: Fetched, ctx: Context) -> None:
         following = self._following
-        if answer.id != self._asking or len(answer.partitions) != 1:
+        if answer.id != self._fetch_in_flight or len(answer.partitions) != 1:
             return
-        self._asking = None
+        self._fetch_in_flight = None
         part = answer.partitions[0]
         if part.leader_epoch > self.epoch:
             if part.leader >= 0:
@@ -553,7 +557,7 @@ class Raft:
             return
         if part.error is ErrorCode.OFFSET_OUT_OF_RANGE:
             # The owner will load a snapshot; further fetches tell the leader that this voter is alive.
-            self._behind = True
+            self._needs_snapshot = True
             self._become("following", ctx)
             self._on_leader_contact(ctx)
             ctx.set_timer(FetchTimer(), self.config.retry_ms)
@@ -563,7 +567,7 @@ class Raft:
                 self._reset_election(ctx)  # the leader has resigned or restarted, and never leads this epoch again
             ctx.set_timer(FetchTimer(), self.config.retry_ms)
             return
-        self._behind = False
+        self._needs_snapshot = False
         self._become("following", ctx)
         self._on_leader_contact(ctx)
         idle = part.records is None and part.hw == self.hw == self.log_end
@@ -599,7 +603,7 @@ class Raft:
         leader = self.voters.get(self.leader)
         if self.role not in ("following", "prospective") or leader is None or leader.endpoint != message.node:
             return
-        self._suspect = True
+        self._leader_suspected = True
         self._reset_election(ctx, soon=True)
 
     def _send(self, voter: int, message: Message, ctx: Context) -> None:

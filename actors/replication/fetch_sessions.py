@@ -59,7 +59,7 @@ class FetchSession:
         self.stale: dict[Partition, None] = {}  # partitions whose high watermark is outdated at the follower
         self.uncounted: set[Partition] = set()  # partitions listed for an epoch that this broker did not lead
         self.delayed: tuple[Address, Fetch] | None = None
-        self.timed = False  # the timer of the delayed request is set
+        self.timer_set = False  # the timer of the delayed request is set
         self.stale_since = 0  # when the first of the outdated high watermarks moved
 
 
@@ -76,7 +76,7 @@ class FetchSessions:
     def __init__(self, answerer: Answerer) -> None:
         self._answerer = answerer
         self._sessions: dict[int, FetchSession] = {}
-        self.news: dict[int, None] = {}  # followers with a new request, or with news for their waiting one
+        self.ready_followers: dict[int, None] = {}  # followers with a new request, or with news for their waiting one
         self._hw_timer = False
 
     def request(self, sender: Address, fetch: Fetch, ctx: Context) -> FetchSession | None:
@@ -100,8 +100,8 @@ class FetchSessions:
             self._answer(fetch.replica, session, ctx, {}, anyway=True)
         session.sequence = fetch.sequence + 1
         session.last_id = fetch.id
-        session.delayed, session.timed = (sender, fetch), False
-        self.news[fetch.replica] = None
+        session.delayed, session.timer_set = (sender, fetch), False
+        self.ready_followers[fetch.replica] = None
         for partition in fetch.forgotten:
             session.wanted.pop(partition, None)
             session.ready.pop(partition, None)
@@ -128,11 +128,11 @@ class FetchSessions:
         for replica, session in self._sessions.items():
             if partition in session.wanted:
                 session.ready[partition] = None
-                self.news[replica] = None
+                self.ready_followers[replica] = None
 
     def flush_replies(self, ctx: Context) -> None:
         """Answer the waiting requests of followers for which something has changed since the last call."""
-        news, self.news = self.news, {}
+        news, self.ready_followers = self.ready_followers, {}
         read: Read = {}
         for replica in news:
             session = self._sessions.get(replica)
@@ -140,8 +140,8 @@ class FetchSessions:
                 continue
             if session.ready and self._answer(replica, session, ctx, read):
                 continue
-            if not session.timed:
-                session.timed = True
+            if not session.timer_set:
+                session.timer_set = True
                 ctx.set_timer(FetchSessionTimer(replica), min(session.delayed[1].max_wait_ms, 1000))
 
     def hw_moved(self, partition: Partition, ctx: Context) -> None:
@@ -230,7 +230,7 @@ class FetchSessions:
                 parts.append(part)
         session.stale = {}
         session.delayed = None
-        if session.timed:
+        if session.timer_set:
             ctx.cancel_timer(FetchSessionTimer(replica))
         ctx.send(sender, Fetched(fetch.id, _NONE, session.id, fetch.sequence, parts))
         return True

@@ -79,24 +79,24 @@ class Fetcher:
         self.wait_ms = wait_ms
         self.retry_ms = retry_ms
         self._idle_wait_ms = idle_wait_ms
-        self._unchanged = 0  # how many requests in a row listed no partition
-        self.copies: dict[Partition, FollowerRole] = {}
+        self._empty_requests = 0  # how many requests in a row listed no partition
+        self.roles: dict[Partition, FollowerRole] = {}
         self._timer = FetcherTimer(leader)
         self._session = 0
         self._sequence = 0
-        self._out: list[int] = []  # the ids of the unanswered requests
+        self._in_flight: list[int] = []  # the ids of the unanswered requests
         self._overdue = 0  # how many answers in a row were overdue
         self._urgent = False  # a new partition should not wait until the leader answers the outstanding request
-        self._sent: dict[Partition, FetchPartition] = {}  # as last listed in this session
+        self._listed: dict[Partition, FetchPartition] = {}  # as last listed in this session
         # By partition: the first request for the present offset of the present log.
         self._since: dict[Partition, int] = {}
         # By partition: `_since` and the position when a request became overdue. Any answer that counts clears this.
         self._given_up: dict[Partition, tuple[int, FetchPartition]] = {}
         self._changed: dict[Partition, None] = {}
         self._forgotten: dict[Partition, None] = {}
-        self._resting: dict[Partition, Millis] = {}  # after an error: until when the partition is left out
-        self._rested_at = NEVER  # no pause is over before this time
-        self._alarm = NEVER  # when `RestTimer` fires
+        self._backoff_until: dict[Partition, Millis] = {}  # after an error: until when the partition is left out
+        self._first_backoff_end = NEVER  # no pause is over before this time
+        self._backoff_timer_at = NEVER  # when `RestTimer` fires
         self._refused: dict[Partition, int] = {}  # how often in a row the leader has refused the partition
         self._synced: dict[Partition, int] = {}  # the durable ends that were reported to the leader
 
@@ -107,24 +107,24 @@ class Fetcher:
 
     def add(self, following: FollowerRole) -> None:
         """Start to fetch this partition."""
-        self.copies[following.partition] = following
+        self.roles[following.partition] = following
         self._given_up.pop(following.partition, None)
         self._forgotten.pop(following.partition, None)
-        self._resting.pop(following.partition, None)
+        self._backoff_until.pop(following.partition, None)
         self._refused.pop(following.partition, None)
-        self._sent.pop(following.partition, None)
+        self._listed.pop(following.partition, None)
         self._changed[following.partition] = None
         self._urgent = True
 
     def remove(self, partition: Partition) -> None:
         """Stop fetching this partition."""
-        self.copies.pop(partition, None)
+        self.roles.pop(partition, None)
         self._changed.pop(partition, None)
-        self._resting.pop(partition, None)
+        self._backoff_until.pop(partition, None)
         self._refused.pop(partition, None)
         self._since.pop(partition, None)
         self._given_up.pop(partition, None)
-        if self._sent.pop(partition, None) is not None:
+        if self._listed.pop(partition, None) is not None:
             self._forgotten[partition] = None
 
     def accepted(self, partition: Partition) -> None:
@@ -137,53 +137,53 @@ class Fetcher:
         """
         if self._refused:
             self.accepted(partition)
-        if partition in self.copies:
+        if partition in self.roles:
             self._changed[partition] = None
             self._urgent = self._urgent or urgent
 
     def restart(self) -> None:
         """Start a new session: the leader has restarted, or an answer was lost."""
         self._session = self._sequence = 0
-        self._out = []
-        self._sent = {}
+        self._in_flight = []
+        self._listed = {}
         self._forgotten = {}
-        self._changed = dict.fromkeys(self.copies)
+        self._changed = dict.fromkeys(self.roles)
 
     def poll(self, to: Address, broker_epoch: int, request_id: int, ctx: Context) -> bool:
         """Send the next request if none is outstanding. Return True if `request_id` was used."""
-        room = not self._out or (self._urgent and len(self._out) == 1 and self._session != 0)
-        if not room or not self.copies:
+        room = not self._in_flight or (self._urgent and len(self._in_flight) == 1 and self._session != 0)
+        if not room or not self.roles:
             return False
-        if self._resting:
+        if self._backoff_until:
             self._rested(ctx.now)
         wanted: list[FetchPartition] = []
         listed, self._changed = self._changed, {}
         for number, partition in enumerate(listed):
-            if partition in self._resting:
+            if partition in self._backoff_until:
                 continue
             if len(wanted) == MAX_LISTED:
                 self._changed = dict.fromkeys(islice(listed, number, None))
                 break
-            part = self.copies[partition].next_fetch()
-            before = self._sent.get(partition)
+            part = self.roles[partition].next_fetch()
+            before = self._listed.get(partition)
             if part is not None and part != before:
                 wanted.append(part)
                 if before is None or before.offset != part.offset:
                     self._since[partition] = request_id
-                self._sent[partition] = part
+                self._listed[partition] = part
                 self._forgotten.pop(partition, None)
                 self._synced[partition] = part.durable
         self._urgent = bool(self._changed)
-        if self._out and not wanted:
+        if self._in_flight and not wanted:
             return False
-        if not self._sent:
+        if not self._listed:
             self._rest(ctx)
             return False
         forgotten = list(self._forgotten)
         self._forgotten = {}
-        self._out.append(request_id)
-        self._unchanged = 0 if wanted else self._unchanged + 1
-        wait_ms = self._idle_wait_ms if self._unchanged >= IDLE_AFTER else self.wait_ms
+        self._in_flight.append(request_id)
+        self._empty_requests = 0 if wanted else self._empty_requests + 1
+        wait_ms = self._idle_wait_ms if self._empty_requests >= IDLE_AFTER else self.wait_ms
         fetch = Fetch(
             request_id,
             self.me,
@@ -207,27 +207,27 @@ class Fetcher:
         the outstanding request.
         """
         if isinstance(timer, RestTimer):
-            self._alarm = NEVER
+            self._backoff_timer_at = NEVER
             self._urgent = self._rested(ctx.now) or self._urgent
-            if self._resting:
+            if self._backoff_until:
                 self._rest(ctx)
-        elif self._out:
+        elif self._in_flight:
             self._overdue += 1
-            for partition, part in self._sent.items():
+            for partition, part in self._listed.items():
                 self._given_up.setdefault(partition, (self._since[partition], part))
             self.restart()
 
     def answered(self, answer: Fetched, ctx: Context) -> list[FetchedPartition]:
         """Return the partitions of an answer that still count. The result is empty if the request was refused."""
-        if answer.id not in self._out:
+        if answer.id not in self._in_flight:
             return self._large_and_late(answer)
-        self._out.remove(answer.id)
+        self._in_flight.remove(answer.id)
         self._given_up.clear()
         self._overdue = 0
         if answer.error:
             self.restart()
             if answer.error not in (ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH):
-                for partition in self.copies:
+                for partition in self.roles:
                     self._leave_out(partition, Millis(ctx.now + self.retry_ms))
                 self._rest(ctx)
             return []
@@ -240,7 +240,7 @@ class Fetcher:
             if part.records is None or len(part.records) <= MAX_ANSWER_BYTES or part.partition not in self._given_up:
                 continue
             since, asked = self._given_up[part.partition]
-            if since <= answer.id and asked.offset == self.copies[part.partition].log.end:
+            if since <= answer.id and asked.offset == self.roles[part.partition].log.end:
                 del self._given_up[part.partition]
                 self.restart()  # the outstanding request would bring the same batch again
                 return [part]
@@ -248,11 +248,11 @@ class Fetcher:
 
     def _asks_still(self, partition: Partition, request_id: int) -> bool:
         """Whether this request asked for the same offset of the same log as the newest one."""
-        return partition in self._sent and self._since[partition] <= request_id
+        return partition in self._listed and self._since[partition] <= request_id
 
     def dropped(self, partition: Partition, ctx: Context, *, rest: bool) -> None:
         """The leader has removed this partition from the session: list it again, at once or after a pause."""
-        self._sent.pop(partition, None)
+        self._listed.pop(partition, None)
         if rest:
             before = self._refused.get(partition, 0)
             self._refused[partition] = before + 1
@@ -267,7 +267,7 @@ class Fetcher:
         """Stop fetching a partition until the given time. The leader must forget it, so that it does not answer from
         the last position.
         """
-        if self._sent.pop(partition, None) is not None:
+        if self._listed.pop(partition, None) is not None:
             self._forgotten[partition] = None
         self._changed.pop(partition, None)
         self._leave_out(partition, until)
@@ -276,39 +276,39 @@ class Fetcher:
         """Report to the leader that more of these partitions' logs is durable."""
         parts = []
         for partition in moved:
-            following = self.copies.get(partition)
+            following = self.roles.get(partition)
             if following is None:
                 continue
             self._changed[partition] = None
-            sent = self._sent.get(partition)
+            sent = self._listed.get(partition)
             if sent is None or following.log.durable_start != sent.log_start:
                 # The log has a new start, or a deletion of records may be waiting for this follower.
                 self._urgent = True
             durable = following.log.durable_end
-            if self._out and partition in self._sent and durable > self._synced.get(partition, -1):
+            if self._in_flight and partition in self._listed and durable > self._synced.get(partition, -1):
                 self._synced[partition] = durable
                 parts.append(SyncedPartition(partition, following.epoch, durable))
         if parts:
             ctx.send(to, Synced(self.me, broker_epoch, self.directory_id, parts))
 
     def _leave_out(self, partition: Partition, until: Millis) -> None:
-        self._resting[partition] = until
-        self._rested_at = min(self._rested_at, until)
+        self._backoff_until[partition] = until
+        self._first_backoff_end = min(self._first_backoff_end, until)
 
     def _rested(self, now: Millis) -> bool:
         """List partitions again whose pause is over. Return True if there are any."""
-        if now < self._rested_at:
+        if now < self._first_backoff_end:
             return False
-        rested = [partition for partition, until in self._resting.items() if until <= now]
+        rested = [partition for partition, until in self._backoff_until.items() if until <= now]
         for partition in rested:
-            del self._resting[partition]
+            del self._backoff_until[partition]
             self._changed[partition] = None
-        self._rested_at = min(self._resting.values(), default=NEVER)
+        self._first_backoff_end = min(self._backoff_until.values(), default=NEVER)
         return bool(rested)
 
     def _rest(self, ctx: Context) -> None:
         """Set a timer for the end of the next pause."""
-        until = self._rested_at if self._resting else Millis(ctx.now + self.retry_ms)
-        if until < self._alarm:
-            self._alarm = until
+        until = self._first_backoff_end if self._backoff_until else Millis(ctx.now + self.retry_ms)
+        if until < self._backoff_timer_at:
+            self._backoff_timer_at = until
             ctx.set_timer(RestTimer(self.leader), max(0, until - ctx.now))

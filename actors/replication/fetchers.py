@@ -47,7 +47,7 @@ class Fetchers:
         self._retry_ms = retry_ms
         self._idle_wait_ms = idle_wait_ms
         self._small_answer_bytes = small_answer_bytes
-        self._failed = failed
+        self._on_failure = failed
         self._by_leader: dict[int, Fetcher] = {}
         self._request = 0
         self._quota = ReassignmentQuota(me, metadata)
@@ -70,7 +70,7 @@ class Fetchers:
         """Send the next request to every leader, and remove fetchers without partitions."""
         for leader in sorted(self._by_leader):
             fetcher = self._by_leader[leader]
-            if fetcher.copies:
+            if fetcher.roles:
                 self._poll(fetcher, broker_epoch, ctx)
             else:
                 del self._by_leader[leader]
@@ -101,7 +101,7 @@ class Fetchers:
                     try:
                         self._take(fetcher, part, ctx)
                     except PARTITION_ERRORS as error:
-                        self._failed(part.partition, error, ctx)
+                        self._on_failure(part.partition, error, ctx)
                     touched.append(part.partition)
                 if not _fetches_after_flush(fetcher, parts, self._small_answer_bytes):
                     self._poll(fetcher, broker_epoch, ctx)
@@ -198,7 +198,7 @@ def _fetches_after_flush(fetcher: Fetcher, parts: list[FetchedPartition], small_
     size = 0
     for part in parts:
         if part.records is not None:
-            following = fetcher.copies.get(part.partition)
+            following = fetcher.roles.get(part.partition)
             if following is None or following.log.lazy or following.log.durable_end >= following.log.end:
                 return False
             size += len(part.records.data)

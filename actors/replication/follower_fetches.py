@@ -37,8 +37,8 @@ class FollowerFetches:
         self._replicas = replicas
         self._metadata = metadata
         self._proposals = proposals
-        self._advance = advance
-        self._failed = failed
+        self._advance_hw = advance
+        self._on_failure = failed
         self._lag_ms = lag_ms
         self.sessions = FetchSessions(self._answer)
 
@@ -72,7 +72,7 @@ class FollowerFetches:
                     moved = leading.fetched(fetch.replica, fetch.broker_epoch, wanted, ctx.now)
                     self._progressed(replica, leading, fetch.replica, moved, ctx)
             except PARTITION_ERRORS as failure:
-                self._failed(wanted.partition, failure, ctx)
+                self._on_failure(wanted.partition, failure, ctx)
 
     def on_synced(self, message: Synced, ctx: Context) -> None:
         """Handle a `Synced` message: more of a follower's log is durable, so the high watermark may move."""
@@ -85,7 +85,7 @@ class FollowerFetches:
                 if leading.synced(message.replica, message.broker_epoch, part.durable, ctx.now):
                     self._progressed(replica, leading, message.replica, True, ctx)
             except PARTITION_ERRORS as error:
-                self._failed(part.partition, error, ctx)
+                self._on_failure(part.partition, error, ctx)
 
     def eligible(self, broker: int) -> int | None:
         """Return the broker epoch of a broker that may be in the ISR; otherwise None (KIP-841, KIP-903)."""
@@ -102,7 +102,7 @@ class FollowerFetches:
     ) -> None:
         """Handle the progress of a follower. Most fetches do not move the high watermark; `Synced` messages do."""
         if moved or leading.held:
-            self._advance(replica, ctx)
+            self._advance_hw(replica, ctx)
         if follower not in leading.isr:
             self._consider(replica, leading, follower, ctx)
 
@@ -121,7 +121,7 @@ class FollowerFetches:
         try:
             return self._read(wanted, left)
         except PARTITION_ERRORS as error:
-            self._failed(wanted.partition, error, ctx)
+            self._on_failure(wanted.partition, error, ctx)
             return FetchedPartition(wanted.partition, ErrorCode.KAFKA_STORAGE_ERROR, wanted.leader_epoch, -1, -1)
 
     def _read(self, wanted: FetchPartition, left: int) -> FetchedPartition | None:

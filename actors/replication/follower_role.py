@@ -28,7 +28,9 @@ class FollowerRole:
         self.log = log
         self.epoch = epoch
         self.hw = min(hw, log.end)
-        self._lower = lower  # lowers the durable recovery point; returns None if it is already low enough
+        self._lower_recovery_point = (
+            lower  # lowers the durable recovery point; returns None if it is already low enough
+        )
         # A truncation that waits for the recovery point: (generation, offset, whether to start a new log).
         self.truncating: tuple[Generation, int, bool] | None = None
         self._purged = -1  # the leader's `purged` offset for a new log
@@ -87,7 +89,7 @@ class FollowerRole:
         self._prepare(0, offset, reset=True)
 
     def _prepare(self, point: int, offset: int, *, reset: bool) -> None:
-        generation = self._lower(point)
+        generation = self._lower_recovery_point(point)
         if generation is None:
             self._cut(offset, reset=reset)
         else:

@@ -26,10 +26,10 @@ class IsrProposals:
         self.controllers = controllers
         self.retry_ms = retry_ms
         self.waiting: dict[Partition, IsrChange] = {}
-        self._out: int | None = None  # the id of the outstanding request
-        self._sent: dict[Partition, IsrChange] = {}  # its proposals
+        self._request_id: int | None = None  # the id of the outstanding request
+        self._in_flight: dict[Partition, IsrChange] = {}  # its proposals
         self._next = 0
-        self._turn = 0
+        self._controller_index = 0
 
     def propose(self, change: IsrChange) -> None:
         """Add a proposal. `poll` sends it."""
@@ -43,12 +43,12 @@ class IsrProposals:
 
     def poll(self, active: int, broker_epoch: int, ctx: Context) -> None:
         """Send the waiting proposals if no request is outstanding."""
-        if self._out is None and self.waiting:
+        if self._request_id is None and self.waiting:
             self._send(active, broker_epoch, ctx)
 
     def on_timer(self, active: int, broker_epoch: int, ctx: Context) -> None:
         """Send again."""
-        self._out = None
+        self._request_id = None
         if self.waiting:
             self._send(active, broker_epoch, ctx)
 
@@ -56,11 +56,11 @@ class IsrProposals:
         """Return the proposals of the answered request, or nothing if it is not the outstanding one. Newer proposals
         keep waiting.
         """
-        if request != self._out:
+        if request != self._request_id:
             return {}
-        self._out = None
+        self._request_id = None
         ctx.cancel_timer(ProposalTimer())
-        return self._sent
+        return self._in_flight
 
     def decided(self, change: IsrChange) -> None:
         """The controller has decided exactly this proposal: remove it."""
@@ -70,11 +70,11 @@ class IsrProposals:
     def _send(self, active: int, broker_epoch: int, ctx: Context) -> None:
         order = sorted(self.controllers)
         if active not in self.controllers:
-            active = order[self._turn % len(order)]
-            self._turn += 1
+            active = order[self._controller_index % len(order)]
+            self._controller_index += 1
         self._next += 1
-        self._out = self._next
-        self._sent = {partition: self.waiting[partition] for partition in sorted(self.waiting)[:AT_ONCE]}
-        message = AlterPartition(self._out, self.broker, broker_epoch, list(self._sent.values()))
+        self._request_id = self._next
+        self._in_flight = {partition: self.waiting[partition] for partition in sorted(self.waiting)[:AT_ONCE]}
+        message = AlterPartition(self._request_id, self.broker, broker_epoch, list(self._in_flight.values()))
         ctx.send(address(self.controllers[active], "controller"), message)
         ctx.set_timer(ProposalTimer(), self.retry_ms + ctx.lateness.slack_ms // 2)

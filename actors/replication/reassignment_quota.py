@@ -27,7 +27,7 @@ class ReassignmentQuota:
     def __init__(self, me: int, metadata: MetadataFollower) -> None:
         self._me = me
         self._metadata = metadata
-        self._level = 0  # in thousandths of a byte
+        self._tokens = 0  # in thousandths of a byte
         self._filled_at = Millis(0)
 
     def rest_ms(self, partition: Partition, size: int, now: Millis) -> int:
@@ -40,5 +40,5 @@ class ReassignmentQuota:
             return 0
         passed = now - self._filled_at  # all of it: the pause after a large answer is longer than BURST_MS
         self._filled_at = now
-        self._level = min(rate * BURST_MS, self._level + rate * passed) - size * 1_000
-        return max(0, -self._level // rate)
+        self._tokens = min(rate * BURST_MS, self._tokens + rate * passed) - size * 1_000
+        return max(0, -self._tokens // rate)

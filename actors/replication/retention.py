@@ -60,11 +60,11 @@ class Retention:
         self._me = me
         self._replicas = replicas
         self._metadata = metadata
-        self._moved = moved
-        self._failed = failed
+        self._on_log_start_moved = moved
+        self._on_failure = failed
         # By partition, at the last check: the start of the active segment, and the size at which to check again.
         self._seen: dict[Partition, tuple[int, int]] = {}
-        self._round = RoundRobin(replicas, PARTITIONS_PER_TICK)
+        self._round_robin = RoundRobin(replicas, PARTITIONS_PER_TICK)
         self._skew_ms = 0  # wall clock minus monotonic clock, at the start or after the last jump
         self._jumped_at: int | None = None  # None: the wall clock has never jumped
 
@@ -89,12 +89,12 @@ class Retention:
     def tick(self, ctx: Context) -> None:
         """Check the next partitions. The broker calls this once a second."""
         self.trusts_clock(ctx)
-        replicas, over = self._round.next()
+        replicas, over = self._round_robin.next()
         for replica in replicas:
             try:
                 self.look(replica, ctx)
             except PARTITION_ERRORS as error:
-                self._failed(replica.partition, error, ctx)
+                self._on_failure(replica.partition, error, ctx)
         if over:
             self._seen = {partition: seen for partition, seen in self._seen.items() if partition in self._replicas}
 
@@ -117,7 +117,7 @@ class Retention:
                         rolled.append(replica.partition)
                 self.look(replica, ctx)
             except PARTITION_ERRORS as error:
-                self._failed(replica.partition, error, ctx)
+                self._on_failure(replica.partition, error, ctx)
         return rolled
 
     def appended(self, replica: Replica, ctx: Context) -> None:
@@ -153,7 +153,7 @@ class Retention:
                     broker=self._me, partition=image.name(partition), start=log.start, before=before, cause=limits
                 )
             )
-            self._moved(replica, ctx)
+            self._on_log_start_moved(replica, ctx)
 
 
 def trim(log: Log, offset: int) -> bool:

@@ -17,13 +17,13 @@ class RoundRobin:
 
     def __init__(self, replicas: Mapping[Partition, Replica], at_once: int) -> None:
         self._replicas = replicas
-        self._at_once = at_once
-        self._left: list[Partition] = []  # the remaining partitions of this round, the next one last
+        self._per_turn = at_once
+        self._remaining: list[Partition] = []  # the remaining partitions of this round, the next one last
 
     def next(self) -> tuple[list[Replica], bool]:
         """Return the next replicas, and whether they are the last ones of the round."""
-        if not self._left:
-            self._left = sorted(self._replicas, reverse=True)
-        chosen = self._left[: -self._at_once - 1 : -1]
-        del self._left[-self._at_once :]
-        return [self._replicas[partition] for partition in chosen if partition in self._replicas], not self._left
+        if not self._remaining:
+            self._remaining = sorted(self._replicas, reverse=True)
+        chosen = self._remaining[: -self._per_turn - 1 : -1]
+        del self._remaining[-self._per_turn :]
+        return [self._replicas[partition] for partition in chosen if partition in self._replicas], not self._remaining

@@ -69,7 +69,7 @@ def register(commands: Commands) -> None:
         notes=NOTES,
     )
     verbs = chaos.add_subparsers(metavar="COMMAND", required=True, title="commands")
-    assert isinstance(verbs, Commands), "parsers make their own kind"
+    assert isinstance(verbs, Commands), "argparse returns our subclass"
     for verb, told in VERBS.items():
         example = f"barnabas chaos {verb} {AT.get(verb, 'leader:orders/0')}"
         _blow(verbs.add_parser(verb, help=told, examples=example, notes=NOTES), verb)

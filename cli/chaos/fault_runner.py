@@ -110,10 +110,10 @@ class FaultRunner:
 
     def _led_by(self, node: int) -> list[str]:
         try:
-            [picture] = self._admin.describe_topics([TOPIC], timeout=2.0)
+            [description] = self._admin.describe_topics([TOPIC], timeout=2.0)
         except BarnabasError:
             return []
-        led = [partition.index for partition in picture.partitions if node in (0, partition.leader)]
+        led = [partition.index for partition in description.partitions if node in (0, partition.leader)]
         return [f"{TOPIC}-{index}" for index in led]
 
     def _undo(self, struck: InjectedFault) -> None:

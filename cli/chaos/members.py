@@ -82,11 +82,17 @@ class Members:
         began = time.monotonic()
         while (passed := time.monotonic() - began) < SETTLED_WITHIN:
             try:
-                picture = admin.describe_group(GROUP, timeout=3.0)
+                description = admin.describe_group(GROUP, timeout=3.0)
             except BarnabasError:
-                picture = None
-            if picture is not None and picture.state == "Stable" and len(picture.members) == len(self._living):
-                given = [index for member in picture.members for topic in member.assigned for index in topic.partitions]
+                description = None
+            if (
+                description is not None
+                and description.state == "Stable"
+                and len(description.members) == len(self._living)
+            ):
+                given = [
+                    index for member in description.members for topic in member.assigned for index in topic.partitions
+                ]
                 if len(given) == len(set(given)) > 0:
                     return passed
             time.sleep(0.1)  # a group notifies only its members

@@ -196,12 +196,12 @@ def _elect(admin: Admin, topic: str, index: int, node: int) -> str:
 def _whole(admin: Admin) -> bool:
     """Return whether every broker serves and every replica is in sync."""
     try:
-        picture = admin.describe_cluster(timeout=2.0)
+        description = admin.describe_cluster(timeout=2.0)
     except BarnabasError:
         return False
-    return not any(broker.fenced for broker in picture.brokers) and all(
+    return not any(broker.fenced for broker in description.brokers) and all(
         partition.leader >= 0 and len(partition.isr) == len(partition.replicas)
-        for topic in picture.topics
+        for topic in description.topics
         for partition in topic.partitions
     )
 

@@ -85,21 +85,21 @@ def resolve(target: FaultTarget, injector: FaultInjector, admin: Admin, chance: 
 
 def _fitting(target: FaultTarget, admin: Admin) -> list[int]:
     try:
-        picture = admin.describe_cluster(timeout=2.0)
+        description = admin.describe_cluster(timeout=2.0)
     except BarnabasError:
         return []
     if target.kind == "controller":
-        return [picture.controller]
+        return [description.controller]
     if target.kind == "coordinator":
-        logs = [topic for topic in picture.topics if topic.name == GROUP_OFFSETS]
+        logs = [topic for topic in description.topics if topic.name == GROUP_OFFSETS]
         if not logs:
             return []  # the group has no coordinator, because no client has asked for one
         target = FaultTarget("leader", 0, GROUP_OFFSETS, partition_of(target.group, len(logs[0].partitions)))
-    return _of_partition(target, picture)
+    return _of_partition(target, description)
 
 
-def _of_partition(target: FaultTarget, picture: Described) -> list[int]:
-    for topic in picture.topics:
+def _of_partition(target: FaultTarget, description: Described) -> list[int]:
+    for topic in description.topics:
         for partition in topic.partitions:
             if (topic.name, partition.index) == (target.topic, target.partition):
                 if target.kind == "leader":

@@ -94,13 +94,13 @@ class Commands(argparse._SubParsersAction):  # type: ignore[type-arg]
         """
         text = description or f"{help[:1].upper()}{help[1:]}."
         made = super().add_parser(name, help=help, examples=examples, notes=notes, description=text)
-        assert isinstance(made, Parser), "parsers make their own kind"
+        assert isinstance(made, Parser), "argparse returns our subclass"
         return made
 
     def add_group(self, name: str, *, help: str) -> "Commands":  # noqa: A002
         """Add a group of commands, such as `topic` in `topic create`."""
         found = self.add_parser(name, help=help).add_subparsers(metavar="COMMAND", required=True, title="commands")
-        assert isinstance(found, Commands), "as was registered"
+        assert isinstance(found, Commands), "argparse returns the subclass that was registered"
         return found
 
 

@@ -28,10 +28,10 @@ class Move(NamedTuple):
         return 100 if self.size == 0 else 100 * self.copied // self.size
 
 
-def moves(admin: "Admin", picture: "Described", timeout: float) -> list[Move]:
+def moves(admin: "Admin", description: "Described", timeout: float) -> list[Move]:
     """Return all moves of this description, with the sizes of logs that the brokers report."""
-    moving = [(topic, part) for topic in picture.topics for part in topic.partitions if part.target]
-    up = {broker.broker for broker in picture.brokers if not broker.fenced}
+    moving = [(topic, part) for topic in description.topics for part in topic.partitions if part.target]
+    up = {broker.broker for broker in description.brokers if not broker.fenced}
     logs = {
         (broker, log.partition): log
         for broker in sorted(up & {broker for _, part in moving for broker in (part.leader, *part.adding)})
@@ -58,20 +58,20 @@ def await_moves(
     """Wait until `ours` finds no more moves. Shows a bar on a terminal. Return the last description of the cluster."""
     shown = sys.stderr.isatty() and not quiet
     began = time.monotonic()
-    picture = admin.describe_cluster(timeout=timeout)
-    first = max(1, len(ours(picture)))
-    while left := len(ours(picture)):
+    description = admin.describe_cluster(timeout=timeout)
+    first = max(1, len(ours(description)))
+    while left := len(ours(description)):
         first = max(first, left)
         if shown:
-            under_way = moves(admin, picture, timeout)
+            under_way = moves(admin, description, timeout)
             rest = sum(move.size - move.copied for move in under_way)
             _draw(first - left, first, rest, time.monotonic() - began)
         time.sleep(LOOK_S)  # brokers do not notify clients of moves, so ask again
-        picture = admin.describe_cluster(timeout=timeout)
+        description = admin.describe_cluster(timeout=timeout)
     if shown:
         sys.stderr.write("\r\x1b[K")
         sys.stderr.flush()
-    return picture
+    return description
 
 
 def _draw(done: int, of: int, rest: int, passed: float) -> None:

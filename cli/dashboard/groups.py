@@ -45,23 +45,25 @@ class GroupView(NamedTuple):
     members: list[MemberView]
 
 
-def view(picture: GroupDescription, lags: Sequence[GroupLag]) -> GroupView:
+def view(description: GroupDescription, lags: Sequence[GroupLag]) -> GroupView:
     """Return the description of a group for the screen."""
     by_member: dict[str, list[GroupLag]] = defaultdict(list)
     for lag in lags:
         by_member[lag.member].append(lag)
     members = []
-    for member in picture.members:
+    for member in description.members:
         own = by_member.pop(member.member, [])
         members.append(
             MemberView(
-                picture.group, member.member, member.client_id, member.host, member.state, len(own), total_lag(own)
+                description.group, member.member, member.client_id, member.host, member.state, len(own), total_lag(own)
             )
         )
     left = [lag for rest in by_member.values() for lag in rest]
-    if left and picture.members:
-        members.append(MemberView(picture.group, "", "nobody", "", "", len(left), total_lag(left)))
-    return GroupView(picture.group, picture.kind, picture.state, picture.epoch, len(lags), total_lag(lags), members)
+    if left and description.members:
+        members.append(MemberView(description.group, "", "nobody", "", "", len(left), total_lag(left)))
+    return GroupView(
+        description.group, description.kind, description.state, description.epoch, len(lags), total_lag(lags), members
+    )
 
 
 def look(admin: Admin) -> list[GroupView]:

@@ -125,7 +125,7 @@ class ClusterModel:
         self.controller = -1
         self.controller_epoch = -1
         self.offset = -1
-        self.picture: Described | None = None
+        self.description: Described | None = None
         self.brokers: dict[int, BrokerDescription] = {}
         self.nodes = {seat.id: NodeView(seat) for seat in seats}
         self.partitions: dict[Partition, PartitionView] = {}
@@ -156,7 +156,7 @@ class ClusterModel:
             case LeadersChanged():
                 self._led(fact)
             case ClusterDescribed():
-                self._pictured(fact.picture, fact.at)
+                self._on_description(fact.description, fact.at)
             case EndpointsKnown():
                 self._known(fact)
             case NodeDied():
@@ -309,15 +309,15 @@ class ClusterModel:
             self.controller, self.controller_epoch = controller, epoch
             self.version += 1
 
-    def _pictured(self, picture: Described, at: int) -> None:
-        first = self.picture is None
-        self.picture = picture
-        self.cluster_id = picture.cluster_id
-        self.offset = max(self.offset, picture.offset)
-        self._controlled(picture.controller, picture.controller_epoch)
-        self.brokers = {broker.broker: broker for broker in picture.brokers}
+    def _on_description(self, description: Described, at: int) -> None:
+        first = self.description is None
+        self.description = description
+        self.cluster_id = description.cluster_id
+        self.offset = max(self.offset, description.offset)
+        self._controlled(description.controller, description.controller_epoch)
+        self.brokers = {broker.broker: broker for broker in description.brokers}
         before, self.partitions = self.partitions, {}
-        for topic in sorted(picture.topics, key=lambda topic: (topic.internal, topic.name)):
+        for topic in sorted(description.topics, key=lambda topic: (topic.internal, topic.name)):
             minimum = int(topic.configs.get("min.insync.replicas", "1"))
             for told in topic.partitions:
                 partition = Partition(topic.id, told.index)

@@ -90,7 +90,7 @@ class Watching:
         """Return whether all running nodes have answered."""
         room = self.room
         brokers = [node for node in room.nodes.values() if "broker" in node.seat.actors]
-        return room.picture is not None and all(
+        return room.description is not None and all(
             node.measured is not None or node.state in ("dead", "paused", "gone") for node in brokers
         )
 

@@ -120,12 +120,12 @@ def _head(room: ClusterModel, looking: ViewState, width: int, clock: str) -> Lin
     if room.stopped:
         told = " Not running: `barnabas up` starts the cluster; a node's number and then r starts one node. "
         return ((told.ljust(width), "banner"),)
-    if room.silent_ms and room.picture is not None:
+    if room.silent_ms and room.description is not None:
         told = f" No node has answered for {span(room.silent_ms)}: this is the last known state. "
         return ((told.ljust(width), "banner"),)
     alive = sum(node.state in (*HEALTHY, "stopping") for node in room.nodes.values())
     parts: list[tuple[str, str]] = [("Barnabas", "title"), (f" {room.cluster_id}", "dim")]
-    if room.picture is None:
+    if room.description is None:
         parts.append((f"  no node has answered for {span(room.silent_ms)}", "warn"))
     else:
         parts.append((f"  {alive} of {len(room.nodes)} nodes", "good" if alive == len(room.nodes) else "bad"))

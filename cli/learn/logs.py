@@ -145,8 +145,8 @@ def hashing(stage: LessonStage) -> None:
         larger cluster.
         """
     )
-    picture = stage.describe(topic)
-    leaders = [partition.replicas[0] for partition in picture.partitions]
+    description = stage.describe(topic)
+    leaders = [partition.replicas[0] for partition in description.partitions]
     counts = {node: leaders.count(node) for node in stage.cluster.nodes}
     stage.did(
         "number of partitions that prefer each broker as leader: " + ", ".join(f"b{n}: {c}" for n, c in counts.items())

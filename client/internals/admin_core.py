@@ -72,9 +72,9 @@ class _Outlet:
         assert isinstance(token, Reply)
         token.set(starts)
 
-    def described(self, token: object, picture: Described) -> None:
+    def described(self, token: object, description: Described) -> None:
         assert isinstance(token, Reply)
-        token.set(picture)
+        token.set(description)
 
     def answered(self, token: object, answer: Message) -> None:
         assert isinstance(token, Reply)
@@ -115,11 +115,11 @@ class AdminCore(ClientCore):
         return self._ask(lambda reply: RemoveRecords(reply, topic, wanted, int(timeout * 1000)), timeout, _starts)
 
     def _look(self, timeout: float) -> PendingRequest[Described]:
-        return self._ask(lambda reply: DescribeCluster(reply, None, int(timeout * 1000)), timeout, _picture)
+        return self._ask(lambda reply: DescribeCluster(reply, None, int(timeout * 1000)), timeout, _description)
 
     def _list(self, timeout: float) -> PendingRequest[list[str]]:
         def names(answer: object) -> list[str]:
-            return sorted(topic.name for topic in _picture(answer).topics)
+            return sorted(topic.name for topic in _description(answer).topics)
 
         return self._ask(lambda reply: DescribeCluster(reply, None, int(timeout * 1000)), timeout, names)
 
@@ -127,7 +127,7 @@ class AdminCore(ClientCore):
         asked = None if names is None else list(names)
 
         def topics(answer: object) -> list[TopicDescription]:
-            found = {topic.name: topic for topic in _picture(answer).topics}
+            found = {topic.name: topic for topic in _description(answer).topics}
             if asked is None:
                 return [found[name] for name in sorted(found)]
             for name in asked:
@@ -159,12 +159,12 @@ class AdminCore(ClientCore):
     def _describe_configs(self, kind: ConfigKind, name: str, timeout: float) -> PendingRequest[list[ConfigEntry]]:
         def read(answer: object) -> list[ConfigEntry]:
             assert isinstance(answer, ConfigsDescribed)
-            [picture] = answer.resources
-            if picture.error is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-                raise UnknownTopic(picture.reason, picture.error)
-            if picture.error is not ErrorCode.NONE:
-                raise Refused(picture.reason, picture.error)
-            return picture.entries
+            [description] = answer.resources
+            if description.error is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                raise UnknownTopic(description.reason, description.error)
+            if description.error is not ErrorCode.NONE:
+                raise Refused(description.reason, description.error)
+            return description.entries
 
         return self._inquire(lambda n: DescribeConfigs(n, [ConfigResource(kind, name)]), timeout, read)
 
@@ -229,9 +229,9 @@ class AdminCore(ClientCore):
         return self._inquire(lambda n: DescribeLogs(n, []), timeout, read, broker)
 
     def _inquire(
-        self, question: Callable[[int], Message], timeout: float, read: Callable[[object], T], broker: int = -1
+        self, make_request: Callable[[int], Message], timeout: float, read: Callable[[object], T], broker: int = -1
     ) -> PendingRequest[T]:
-        return self._ask(lambda reply: QueryBroker(reply, question, int(timeout * 1000), broker), timeout, read)
+        return self._ask(lambda reply: QueryBroker(reply, make_request, int(timeout * 1000), broker), timeout, read)
 
 
 def config_changes(
@@ -266,15 +266,15 @@ def in_parts(
 
 
 def _topic_id(answer: object) -> TopicId:
-    assert isinstance(answer, str), "topics are known by a string"
+    assert isinstance(answer, str), "a topic id is a string"
     return TopicId(answer)
 
 
 def _starts(answer: object) -> dict[int, int]:
-    assert isinstance(answer, dict), "deletions are told by partition"
+    assert isinstance(answer, dict), "a deletion of records has one result for each partition"
     return answer
 
 
-def _picture(answer: object) -> Described:
-    assert isinstance(answer, Described), "who looks gets a picture"
+def _description(answer: object) -> Described:
+    assert isinstance(answer, Described), "Describe is answered with Described"
     return answer

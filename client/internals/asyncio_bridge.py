@@ -68,10 +68,10 @@ class Bridge:
         self._listen()
         return arrived
 
-    async def answer(self, question: PendingRequest[T]) -> T:
+    async def answer(self, request: PendingRequest[T]) -> T:
         """Wait for a response without blocking the loop: the counterpart of `PendingRequest.wait`."""
-        await self.arrival(question.reply, question.patience)
-        return question.answer()
+        await self.arrival(request.reply, request.patience)
+        return request.answer()
 
     def look(self) -> None:
         """Like `wake`, but immediately. Only for code that runs on the loop."""

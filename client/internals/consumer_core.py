@@ -136,7 +136,7 @@ class ConsumerCore(RebalanceHandling):
         self._fetch_buffer = fetch_buffer
         self._changed = fetch_buffer.changed
         self._ready: deque[ConsumerRecord] = deque()  # records of the current chunk that the application has not taken
-        self._after = -1  # the position after the current chunk
+        self._next_position = -1  # the position after the current chunk
         self._paused: set[TopicPartition] = set()
         self._generation = 0
         names = [topics] if isinstance(topics, str) else list(topics or ())
@@ -203,13 +203,13 @@ class ConsumerCore(RebalanceHandling):
         """Return the partitions that this consumer reads, as far as it knows them already."""
         self._guard.check()
         with self._changed:
-            return sorted(self._fetch_buffer.places)
+            return sorted(self._fetch_buffer.partitions)
 
     def high_watermark(self, topic: str, partition: int) -> int:
         """Return the latest known high watermark of a partition, or -1 if it is not known yet."""
         self._guard.check()
         with self._changed:
-            place = self._fetch_buffer.places.get(TopicPartition(topic, partition))
+            place = self._fetch_buffer.partitions.get(TopicPartition(topic, partition))
             return -1 if place is None else place.hw
 
     # --- Taking records ---
@@ -243,11 +243,13 @@ class ConsumerCore(RebalanceHandling):
         """Move the position to the end of the current chunk, because the application has taken all its records."""
         fetch_buffer = self._fetch_buffer
         with self._changed:
-            at_hand = fetch_buffer.at_hand
-            assert at_hand is not None, "what is taken is of a partition"
-            fetch_buffer.at_hand = None
-            place = fetch_buffer.places[at_hand]
-            place.position = self._after if fetch_buffer.waits(at_hand) else max(self._after, place.reached)
+            at_hand = fetch_buffer.current
+            assert at_hand is not None, "records are taken from the current partition"
+            fetch_buffer.current = None
+            place = fetch_buffer.partitions[at_hand]
+            place.position = (
+                self._next_position if fetch_buffer.waits(at_hand) else max(self._next_position, place.reached)
+            )
 
     def _something(self) -> bool:
         """Return whether a poll might have something to do: records, an error, a rebalance or the end."""
@@ -279,7 +281,7 @@ class ConsumerCore(RebalanceHandling):
                 return False
             fetch_buffer.chunks.remove(chunk)
             current = fetch_buffer.buffer_of(chunk.topic, chunk.partition).generation == chunk.generation
-            fetch_buffer.at_hand = TopicPartition(chunk.topic, chunk.partition) if current else None
+            fetch_buffer.current = TopicPartition(chunk.topic, chunk.partition) if current else None
         self._runtime.tell(ChunksConsumed(chunk.size))
         if current:
             self._unpack(chunk)
@@ -295,7 +297,7 @@ class ConsumerCore(RebalanceHandling):
     def _unpack(self, chunk: Chunk) -> None:
         """Decode the records of a chunk, up to the first batch that cannot be decoded."""
         topic, partition = chunk.topic, chunk.partition
-        self._after = chunk.next
+        self._next_position = chunk.next
         for data in chunk.batches:
             try:
                 keys, values, headers, timestamps, offsets = decode_columns(data)
@@ -309,7 +311,7 @@ class ConsumerCore(RebalanceHandling):
             self._ready.extend(records)
         if not self._ready:
             with self._changed:
-                self._fetch_buffer.at_hand = None
+                self._fetch_buffer.current = None
 
     def _stop_at(self, place: TopicPartition, bad: BatchHeader, invalid: InvalidBatch) -> None:
         """Report a batch that cannot be decoded. The consumer reads no further in this partition until the application
@@ -322,10 +324,10 @@ class ConsumerCore(RebalanceHandling):
         )
         with self._changed:
             self._generation += 1
-            known = self._fetch_buffer.places[place]
+            known = self._fetch_buffer.partitions[place]
             # chunks of earlier generations, which were fetched before the next seek, are ignored
             known.generation = self._generation
-            known.position = self._after = first
+            known.position = self._next_position = first
             known.reached = -1
             self._fetch_buffer.errors.append(CorruptRecord(sentence))
 
@@ -334,7 +336,7 @@ class ConsumerCore(RebalanceHandling):
     def _reads(self, place: TopicPartition) -> bool:
         """Return whether this consumer reads the partition. Raises if it is useless to wait for that."""
         self._guard.check()
-        if place in self._fetch_buffer.places:
+        if place in self._fetch_buffer.partitions:
             return True
         if self._topics is not None and place.topic not in self._topics:
             raise self._not_read(place)
@@ -354,23 +356,23 @@ class ConsumerCore(RebalanceHandling):
         """Return the offset of the next record that the application will get, or -1 if it is not known yet. The caller
         holds the lock.
         """
-        if self._ready and self._fetch_buffer.at_hand == place:
+        if self._ready and self._fetch_buffer.current == place:
             return self._ready[0].offset
-        return self._fetch_buffer.places[place].position
+        return self._fetch_buffer.partitions[place].position
 
     def _behind(self, place: TopicPartition) -> int:
         """Return the distance to the latest known high watermark. The caller holds the lock."""
-        return max(0, self._fetch_buffer.places[place].hw - self._at(place))
+        return max(0, self._fetch_buffer.partitions[place].hw - self._at(place))
 
     def _go(self, place: TopicPartition, to: Start) -> None:
         """Continue reading this partition at another position, and drop its buffered records."""
         fetch_buffer = self._fetch_buffer
         with self._changed:
-            if fetch_buffer.at_hand == place:
+            if fetch_buffer.current == place:
                 self._ready.clear()
-                fetch_buffer.at_hand = None
+                fetch_buffer.current = None
             self._generation += 1
-            known = fetch_buffer.places[place]
+            known = fetch_buffer.partitions[place]
             known.generation = self._generation
             known.position = to.offset if to.offset >= 0 else -1
             known.reached = -1
@@ -400,7 +402,7 @@ class ConsumerCore(RebalanceHandling):
 
 
 def _found(answer: object) -> dict[TopicPartition, int]:
-    assert isinstance(answer, dict), "who looks up gets offsets"
+    assert isinstance(answer, dict), "a lookup of offsets is answered with offsets"
     return {TopicPartition(*place): offset for place, (offset, _) in answer.items()}
 
 

@@ -61,7 +61,7 @@ class Reply:
 
     def result(self) -> object:
         """Return the result, or raise its error. The result must have arrived."""
-        assert self._future.done(), "wait first"
+        assert self._future.done(), "the caller waits for the reply before it reads the result"
         return self._future.result()
 
 

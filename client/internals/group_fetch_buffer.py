@@ -76,10 +76,10 @@ class GroupFetchBuffer(FetchBuffer):
         self._lease_until = math.inf  # the consumer is surely a member until this time (of `time.monotonic`)
         # new partitions whose assignment is not handled yet, by generation
         self._coming: dict[int, PartitionBuffer] = {}
-        self._given: dict[TopicPartition, int] = {}  # the latest generation of each partition
+        self._generations: dict[TopicPartition, int] = {}  # the latest generation of each partition
 
     def buffer_of(self, topic: str, partition: int) -> PartitionBuffer:
-        return self.places.get(TopicPartition(topic, partition)) or PartitionBuffer()
+        return self.partitions.get(TopicPartition(topic, partition)) or PartitionBuffer()
 
     def find(self, topic: str, partition: int, generation: int) -> PartitionBuffer:
         return self._coming.get(generation) or self.buffer_of(topic, partition)
@@ -93,7 +93,7 @@ class GroupFetchBuffer(FetchBuffer):
                 place.position = new.start.offset if new.start.offset >= 0 else -1
                 self._coming[new.generation] = place
                 at = TopicPartition(new.topic, new.partition)
-                generations[at] = self._given[at] = new.generation
+                generations[at] = self._generations[at] = new.generation
             self._add(RebalanceKind.ASSIGNED, generations)
 
     def alive_for(self, lease_ms: int) -> None:
@@ -119,7 +119,7 @@ class GroupFetchBuffer(FetchBuffer):
             self._add(RebalanceKind.LOST, self._taken(places), reason)
 
     def _taken(self, places: Sequence[tuple[str, int]]) -> dict[TopicPartition, int]:
-        return {TopicPartition(*at): self._given.pop(TopicPartition(*at), 0) for at in places}
+        return {TopicPartition(*at): self._generations.pop(TopicPartition(*at), 0) for at in places}
 
     def _add(self, change: RebalanceKind, generations: dict[TopicPartition, int], reason: str = "") -> None:
         self.rebalances.append(Rebalance(change, sorted(generations), generations, reason))
@@ -130,7 +130,7 @@ class GroupFetchBuffer(FetchBuffer):
         for at, generation in rebalance.generations.items():
             place = self._coming.pop(generation, None)
             if place is not None:
-                self.places[at] = place
+                self.partitions[at] = place
 
     def group_failed(self, failure: Failure) -> None:
         with self.changed:

@@ -47,7 +47,7 @@ class RebalanceHandling(ClientCore):
 
     def _commit_silently(self) -> None:
         group = self._group
-        assert group is not None, "who commits has a group"
+        assert group is not None, "a consumer that commits has a group"
         positions = {at: offset for at, offset in self._positions().items() if group.committed.get(at) != offset}
         if positions:
             group.committed.update(positions)
@@ -56,7 +56,7 @@ class RebalanceHandling(ClientCore):
     def _positions(self) -> dict[TopicPartition, int]:
         """Return the positions of all partitions that this consumer reads, if they are known."""
         with self._fetch_buffer.changed:
-            positions = {at: self._at(at) for at in sorted(self._fetch_buffer.places)}
+            positions = {at: self._at(at) for at in sorted(self._fetch_buffer.partitions)}
         return {at: offset for at, offset in positions.items() if offset >= 0}
 
     # --- Rebalances ---
@@ -98,8 +98,8 @@ class RebalanceHandling(ClientCore):
         partitions.
         """
         group, fetch_buffer = self._group, self._fetch_buffer
-        assert group is not None, "a rebalance is of a group"
-        assert isinstance(fetch_buffer, GroupFetchBuffer), "a group has its own outlet"
+        assert group is not None, "a consumer that rebalances has a group"
+        assert isinstance(fetch_buffer, GroupFetchBuffer), "a consumer with a group has a GroupFetchBuffer"
         group.handling = False
         if rebalance.change is RebalanceKind.REVOKED:
             positions = self._positions() if group.auto_commit else {}
@@ -113,17 +113,17 @@ class RebalanceHandling(ClientCore):
     def _drop(self, rebalance: Rebalance) -> None:
         """Stop reading these partitions, and drop their buffered records."""
         fetch_buffer, group = self._fetch_buffer, self._group
-        assert group is not None, "a rebalance is of a group"
+        assert group is not None, "a consumer that rebalances has a group"
         places = set(rebalance.places)
         with fetch_buffer.changed:
-            if fetch_buffer.at_hand in places:
+            if fetch_buffer.current in places:
                 self._ready.clear()
-                fetch_buffer.at_hand = None
+                fetch_buffer.current = None
             old = [chunk for chunk in fetch_buffer.chunks if (chunk.topic, chunk.partition) in places]
             for chunk in old:
                 fetch_buffer.chunks.remove(chunk)
             for at in rebalance.places:
-                fetch_buffer.places.pop(at, None)
+                fetch_buffer.partitions.pop(at, None)
                 group.committed.pop(at, None)
         freed = sum(chunk.size for chunk in old)
         if freed:
@@ -160,5 +160,5 @@ def _nothing(answer: object) -> None:
 
 
 def _offsets(answer: object) -> dict[TopicPartition, int | None]:
-    assert isinstance(answer, dict), "who looks up gets offsets"
+    assert isinstance(answer, dict), "a lookup of offsets is answered with offsets"
     return {TopicPartition(*at): offset if offset >= 0 else None for at, (offset, _) in answer.items()}

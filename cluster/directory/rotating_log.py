@@ -56,6 +56,6 @@ class _Handler(RotatingFileHandler):
         pass
 
     def _redirect(self) -> None:
-        assert self.stream is not None, "it has just been opened"
+        assert self.stream is not None, "the log file is open"
         for descriptor in self._descriptors:
             os.dup2(self.stream.fileno(), descriptor)

@@ -65,8 +65,8 @@ class Supervision:
         self._launcher = launcher
         self._say = say
         self._back_offs: dict[int, BackOff] = {}
-        self._began = {node: time.monotonic() for node in (LINKS, *(node.id for node in formatted.config.nodes))}
-        self._due: dict[int, float] = {}  # node id -> time of its next start
+        self._started_at = {node: time.monotonic() for node in (LINKS, *(node.id for node in formatted.config.nodes))}
+        self._restart_at: dict[int, float] = {}  # node id -> time of its next start
         self._waking, waker = os.pipe()
         os.set_blocking(self._waking, False)
         os.set_blocking(waker, False)
@@ -78,11 +78,11 @@ class Supervision:
 
     def run(self) -> None:
         """Restart nodes until none is left. An interrupt ends this method, but not the nodes."""
-        while self._launcher.nodes_running or self._due.keys() - {LINKS}:
-            if self._due and stopping(self._formatted.directory):
-                self._due.clear()
+        while self._launcher.nodes_running or self._restart_at.keys() - {LINKS}:
+            if self._restart_at and stopping(self._formatted.directory):
+                self._restart_at.clear()
                 continue
-            rest = max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None
+            rest = max(0.0, min(self._restart_at.values()) - time.monotonic()) if self._restart_at else None
             for report in self._launcher.reports(rest):
                 self._heard(report)
             with suppress(BlockingIOError):
@@ -105,18 +105,18 @@ class Supervision:
         if not (node == LINKS or config.restarts(config.node(node))) or stopping(self._formatted.directory):
             self._say(how)
             return
-        lived = time.monotonic() - self._began[node]
+        lived = time.monotonic() - self._started_at[node]
         delay = self._back_offs.setdefault(node, BackOff()).delay(lived)
-        self._due[node] = time.monotonic() + delay
+        self._restart_at[node] = time.monotonic() + delay
         self._say(f"{how}; it is started again in {delay:.1f} s")
 
     def _start_due(self) -> None:
         now = time.monotonic()
-        for node in sorted(node for node, due in self._due.items() if due <= now):
-            del self._due[node]
+        for node in sorted(node for node, due in self._restart_at.items() if due <= now):
+            del self._restart_at[node]
             if self._lives(node):
                 continue  # another process has already started it
-            self._began[node] = now
+            self._started_at[node] = now
             self._launcher.start(node)
 
     def _lives(self, node: int) -> bool:
@@ -125,8 +125,8 @@ class Supervision:
         return any(process.node == node for process in living(self._formatted.directory))
 
     def _hasten(self) -> None:
-        for node in self._due:
-            self._due[node] = 0.0
+        for node in self._restart_at:
+            self._restart_at[node] = 0.0
 
 
 def record_supervisor(directory: Path) -> None:

@@ -78,12 +78,12 @@ class _Startup:
     def __init__(self, formatted: FormattedCluster, started: dict[int, int], *, whole: bool, first: bool) -> None:
         self._formatted = formatted
         self._started = started  # node -> process id
-        self._whole = whole  # the start includes all nodes of the cluster
+        self._all_nodes = whole  # the start includes all nodes of the cluster
         self._first = first  # no node of the cluster has ever run
         self._brokers = {node.id for node in formatted.config.brokers} & started.keys()
         self._failed: dict[int, str] = {}
         self._ended: list[NodeReport] = []
-        self._doing: dict[int, str] = {}
+        self._progress: dict[int, str] = {}
         self.waiting = set(started)  # nodes that neither serve nor have ended; a failed node stays until it ends
 
     def hear(self, report: NodeReport) -> bool:
@@ -94,9 +94,9 @@ class _Startup:
         if report.kind == "unfenced" or (report.kind == "listening" and node not in self._brokers):
             self.waiting.discard(node)
         elif report.kind == "progress":
-            self._doing[node] = report.text
+            self._progress[node] = report.text
         elif report.kind == "failed":
-            if self._whole and report.taken in self._formatted.free:
+            if self._all_nodes and report.taken in self._formatted.free:
                 raise PortsTaken(_sentence(report.text))
             self._fail(node, report.text)
         elif report.kind == "ended":
@@ -109,11 +109,11 @@ class _Startup:
 
     def _fail(self, node: int, why: str) -> None:
         self._failed[node] = _sentence(why)
-        if self._whole and self._first:
+        if self._all_nodes and self._first:
             raise ClusterRefused(self._failed[node])
         voters = {voter.id for voter in self._formatted.config.controllers}
         left = len(voters - self._failed.keys())
-        if not self._whole or (left * 2 > len(voters) and self._brokers - self._failed.keys()):
+        if not self._all_nodes or (left * 2 > len(voters) and self._brokers - self._failed.keys()):
             return
         sentences = [self._failed[failed] for failed in sorted(self._failed)]
         if len(sentences) < len(self._started):
@@ -123,7 +123,7 @@ class _Startup:
     def result(self) -> Started:
         troubles = dict(self._failed)
         for node in self.waiting - self._failed.keys():
-            doing = self._doing.get(node, "it does not listen yet")
+            doing = self._progress.get(node, "it does not listen yet")
             troubles[node] = (
                 f"node {node} is running, but has made no progress for {PATIENCE:g} s ({doing}): see "
                 f"{log_of(self._formatted, node)}."

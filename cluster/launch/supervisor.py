@@ -84,7 +84,7 @@ class RemoteLauncher:
         self._commands = self._process.stdin.fileno()
         _remote.add(self)
         self._answers = self._process.stdout.fileno()
-        self._rest = b""
+        self._partial_line = b""
         self._waiting: list[NodeReport] = []
 
     def start(self, node: int) -> int:
@@ -105,7 +105,7 @@ class RemoteLauncher:
             data = os.read(self._answers, 1 << 16)
             if not data:
                 raise ClusterRefused("the launcher of this cluster has ended, and its nodes with it: start it again.")
-            *lines, self._rest = (self._rest + data).split(b"\n")
+            *lines, self._partial_line = (self._partial_line + data).split(b"\n")
             self._waiting += [msgspec.json.decode(line, type=NodeReport) for line in lines]
         while self._waiting:
             yield self._waiting.pop(0)

@@ -38,7 +38,7 @@ async def _serve(
     formatted: FormattedCluster, over: asyncio.Event, listening: Callable[[], None], log: Callable[[str], None]
 ) -> None:
     """Run the proxy until `over` is set. Raises OSError if it cannot listen for commands."""
-    assert formatted.links is not None, "these links are direct"
+    assert formatted.links is not None, "only a cluster with proxied links has a proxy"
     proxy = Proxy(formatted.config, formatted.links, log)
     host, port = host_and_port(formatted.links.control)
     server = await asyncio.start_server(partial(_take_orders, proxy), host, port, limit=MOST_OF_A_LINE)
@@ -106,12 +106,12 @@ class LinkThread:
 
     def __init__(self, formatted: FormattedCluster) -> None:
         self._formatted = formatted
-        self._told: SimpleQueue[NodeReport] = SimpleQueue()
+        self._reports: SimpleQueue[NodeReport] = SimpleQueue()
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._over: asyncio.Event | None = None
+        self._finished: asyncio.Event | None = None
         self._thread = threading.Thread(target=self._live, name="barnabas links", daemon=True)
         self._thread.start()
-        told = self._told.get()
+        told = self._reports.get()
         if told.kind == "failed":
             self._thread.join()
             raise PortsTaken(told.text) if told.taken else ClusterRefused(told.text)
@@ -121,13 +121,13 @@ class LinkThread:
         return self._thread.is_alive()
 
     def tell(self, report: NodeReport) -> None:
-        self._told.put(report)
+        self._reports.put(report)
 
     def close(self) -> None:
         """End the proxy, and return when its thread has ended."""
-        if self._loop is not None and self._over is not None:
+        if self._loop is not None and self._finished is not None:
             with suppress(RuntimeError):  # the loop has ended already
-                self._loop.call_soon_threadsafe(self._over.set)
+                self._loop.call_soon_threadsafe(self._finished.set)
         self._thread.join()
 
     def _live(self) -> None:
@@ -137,8 +137,8 @@ class LinkThread:
                 log.write(stamped(sentence))
 
             async def main() -> None:
-                self._over = asyncio.Event()
+                self._finished = asyncio.Event()
                 self._loop = asyncio.get_running_loop()
-                await _serve(self._formatted, self._over, lambda: self.tell(NodeReport("listening", LINKS)), say)
+                await _serve(self._formatted, self._finished, lambda: self.tell(NodeReport("listening", LINKS)), say)
 
             _run(self._formatted, main, self, say)

@@ -144,7 +144,7 @@ def _live(
         signals: dict[int, Callable[[], None]] = dict.fromkeys(endings, lambda: finish(node_loop, node_id, formatted))
         if obeying is not None:
             signals[signal.SIGUSR2] = obey
-        node_loop: NodeLoop = node_shell(
+        node_loop: NodeLoop = make_node_loop(
             formatted,
             node_id,
             assemble(formatted, node_id, disk, earlier=events.newest(REMEMBERED)),
@@ -159,7 +159,7 @@ def _live(
         return node_loop.run()
 
 
-def node_shell(
+def make_node_loop(
     formatted: FormattedCluster,
     node_id: int,
     made: Node,

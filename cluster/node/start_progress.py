@@ -25,25 +25,25 @@ class StartProgress:
         self._node_id = node_id
         self._node = node
         self._reads = reads
-        self._tell = tell
-        self._over = threading.Event()
+        self._report = tell
+        self._finished = threading.Event()
         self._thread = threading.Thread(target=self._watch, name=f"start of node {node_id}", daemon=True)
         self._thread.start()
 
     def close(self) -> None:
-        self._over.set()
+        self._finished.set()
         self._thread.join()
 
     def _watch(self) -> None:
         before: tuple[int, ...] = ()
-        while not self._over.wait(EVERY_SECONDS):
+        while not self._finished.wait(EVERY_SECONDS):
             text = starting(self._node)
             if text is None:
                 return
             now = (self._reads(), *_counts(self._node))
             if now != before:
                 before = now
-                self._tell(NodeReport("progress", self._node_id, text))
+                self._report(NodeReport("progress", self._node_id, text))
 
 
 def starting(node: Node) -> str | None:
@@ -55,7 +55,7 @@ def starting(node: Node) -> str | None:
         return "it reads the metadata log" if reading else None
     state = broker.lifecycle.state
     if state == "recovering":
-        read, count = broker.logs.progress
+        read, count = broker.replica_manager.progress
         return f"it has read {read:,} of {count:,} logs" if count else "it reads the metadata"
     if state == "registering":
         answer = broker.lifecycle.refused
@@ -68,7 +68,7 @@ def _counts(node: Node) -> tuple[int, ...]:
     broker, controller = node.actors.get(BROKER), node.actors.get(CONTROLLER)
     counts: list[int] = []
     if isinstance(broker, Broker):
-        counts += [broker.logs.progress[0], len(broker.replicas), broker.image.end, broker.broker_epoch]
+        counts += [broker.replica_manager.progress[0], len(broker.replicas), broker.image.end, broker.broker_epoch]
     if isinstance(controller, Controller):
         counts += [controller.raft.log_end, controller.image.end]
     return tuple(counts)

@@ -37,7 +37,7 @@ from ..directory.rotating_log import RotatingLog
 from ..faults.links.cuts import CutNode, Cuts
 from .assembly import assemble
 from .links_process import LinkThread
-from .process import RESERVE, finish, node_shell, stamped
+from .process import RESERVE, finish, make_node_loop, stamped
 from .reports import NodeReport
 
 PATIENCE = 30.0
@@ -89,12 +89,12 @@ class NodeThread:
         self.number = number
         self._formatted = formatted
         self._cuts = cuts
-        self._tell = tell
+        self._report = tell
         self._loop: asyncio.AbstractEventLoop | None = None
         self._node_loop: NodeLoop | None = None
         self._running = threading.Event()  # set when the loop runs, or when the node has ended
-        self._go = threading.Event()  # cleared while the node is paused
-        self._go.set()
+        self._unpaused = threading.Event()  # cleared while the node is paused
+        self._unpaused.set()
         self._killed = False
         self._thread = threading.Thread(target=self._live, name=f"barnabas node {node}", daemon=True)
         self._thread.start()
@@ -115,31 +115,31 @@ class NodeThread:
         self._running.wait()
         if self._node_loop is not None:
             finish(self._node_loop, self.node, self._formatted)
-        self._go.set()
+        self._unpaused.set()
 
     def kill(self) -> None:
         """Kill the node, and return when it has ended."""
         self._running.wait()
         self._killed = True
-        self._go.set()
+        self._unpaused.set()
         self._post(self._die)
         assert self.wait(PATIENCE), f"node {self.node} does not end"
 
     def pause(self) -> None:
         """Pause the node, and return when it does nothing more."""
         self._running.wait()
-        if self._go.is_set():
-            self._go.clear()
+        if self._unpaused.is_set():
+            self._unpaused.clear()
             held = threading.Event()
             self._post(partial(self._hold, held))
             held.wait(PATIENCE)
 
     def resume(self) -> None:
-        self._go.set()
+        self._unpaused.set()
 
     @property
     def paused(self) -> bool:
-        return not self._go.is_set()
+        return not self._unpaused.is_set()
 
     def _post(self, action: Callable[[], None]) -> None:
         if self._loop is not None:
@@ -150,7 +150,7 @@ class NodeThread:
 
     def _hold(self, held: threading.Event) -> None:
         held.set()
-        self._go.wait()
+        self._unpaused.wait()
         self._die_if_killed()
 
     def _die(self) -> None:
@@ -163,7 +163,7 @@ class NodeThread:
     def _started(self, node_loop: NodeLoop) -> None:
         self._loop = asyncio.get_running_loop()
         self._running.set()
-        self._tell(NodeReport("listening", self.node))
+        self._report(NodeReport("listening", self.node))
 
     # --- The node's thread ---
 
@@ -178,10 +178,10 @@ class NodeThread:
             self._fail(str(error))
         finally:
             self._running.set()
-            self._tell(NodeReport("ended", self.node, text, self.number))
+            self._report(NodeReport("ended", self.node, text, self.number))
 
     def _fail(self, why: str, taken: str = "") -> None:
-        self._tell(NodeReport("failed", self.node, f"node {self.node} cannot start: {why}", taken=taken))
+        self._report(NodeReport("failed", self.node, f"node {self.node} cannot start: {why}", taken=taken))
 
     def _serve(self) -> str:
         """Run the node until it ends. Return the reason, or an empty string if it stopped cleanly."""
@@ -201,17 +201,17 @@ class NodeThread:
 
                 def on_event(actor: Address, event: Event) -> bytes:
                     if isinstance(event, BrokerUnfencedEvent):
-                        self._tell(NodeReport("unfenced", event.broker))
+                        self._report(NodeReport("unfenced", event.broker))
                     return events.write(actor, event)
 
-                self._node_loop = node_shell(
+                self._node_loop = make_node_loop(
                     self._formatted,
                     self.node,
                     assemble(self._formatted, self.node, disk, partial(CutNode, self._cuts), events.newest(REMEMBERED)),
                     on_event=on_event,
                     on_start=self._started,
                     reads=lambda: system.reads,
-                    tell=self._tell,
+                    tell=self._report,
                     on_slow=lambda what, seconds: say(f"slow: {what} took {seconds * 1000:.0f} ms"),
                     log=say,
                 )
@@ -232,9 +232,9 @@ class EmbeddedCluster:
         self.formatted = formatted
         self.cuts = Cuts()
         self._links: LinkThread | None = None
-        self._lives: dict[int, NodeThread] = {}
+        self._threads: dict[int, NodeThread] = {}
         self._count = 0
-        self._told: SimpleQueue[NodeReport] = SimpleQueue()
+        self._reports: SimpleQueue[NodeReport] = SimpleQueue()
 
     def start_links(self) -> None:
         """Start the proxy between the nodes if this cluster has one, and return when it listens."""
@@ -244,27 +244,27 @@ class EmbeddedCluster:
 
     def start(self, node: int) -> int:
         """Start a node in a new thread, and return the number of that thread."""
-        assert node not in self._lives or not self._lives[node].alive, f"node {node} is already running"
+        assert node not in self._threads or not self._threads[node].alive, f"node {node} is already running"
         self._count += 1
-        self._lives[node] = NodeThread(self.formatted, node, self._count, self.cuts, self._told.put)
+        self._threads[node] = NodeThread(self.formatted, node, self._count, self.cuts, self._reports.put)
         return self._count
 
     def reports(self, timeout: float | None = None) -> Iterator[NodeReport]:
         """Yield the reports of the nodes. Waits up to `timeout` seconds for the first one."""
         with suppress(Empty):
-            yield self._told.get(timeout=timeout)
+            yield self._reports.get(timeout=timeout)
             while True:
-                yield self._told.get_nowait()
+                yield self._reports.get_nowait()
 
     def life(self, node: int) -> NodeThread:
         """Return the thread of a running node. Raises ClusterRefused if the node is not running."""
-        life = self._lives.get(node)
+        life = self._threads.get(node)
         if life is None or not life.alive:
             raise ClusterRefused(f"node {node} is not running: start it again with restart({node}).")
         return life
 
     def alive(self) -> list[int]:
-        return sorted(life.node for life in self._lives.values() if life.alive)
+        return sorted(life.node for life in self._threads.values() if life.alive)
 
     def end(
         self, nodes: Collection[int], patience: float, hopeful: Callable[[Collection[int]], bool] = lambda left: True
@@ -272,7 +272,7 @@ class EmbeddedCluster:
         """Stop these nodes cleanly, as `process_registry.terminate` does, and kill the remaining ones after `patience`
         seconds.
         """
-        left = [life for life in self._lives.values() if life.node in nodes and life.alive]
+        left = [life for life in self._threads.values() if life.node in nodes and life.alive]
         for life in left:
             life.finish()
         began = time.monotonic()
@@ -290,7 +290,7 @@ class EmbeddedCluster:
             life.kill()
 
     def kill_all(self) -> None:
-        for life in self._lives.values():
+        for life in self._threads.values():
             life.kill()
         if self._links is not None:
             self._links.close()

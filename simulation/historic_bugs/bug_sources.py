@@ -107,7 +107,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "corruption-is-a-torn-tail": (
         Change(
             "actors.broker.replicas",
-            "            point = None if self._points is None else self._points.get(key, 0)\n",
+            "            point = None if self._recovery_points is None else self._recovery_points.get(key, 0)\n",
             "            point = None\n",
         ),
         Change(
@@ -130,7 +130,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "keep-recovery-point": (
         Change(
             "actors.broker.replicas",
-            "if self._points.get(key, 0) <= offset:",
+            "if self._recovery_points.get(key, 0) <= offset:",
             "if True:",
         ),
     ),
@@ -191,14 +191,14 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
         ),
         Change(
             "actors.replication.fetcher",
-            "if answer.id not in self._out:\n            return self._large_and_late(answer)",
-            "if answer.id not in self._out:\n"
-            "            return [part for part in answer.partitions if part.partition in self.copies]",
+            "if answer.id not in self._in_flight:\n            return self._large_and_late(answer)",
+            "if answer.id not in self._in_flight:\n"
+            "            return [part for part in answer.partitions if part.partition in self.roles]",
         ),
         Change(
             "actors.replication.fetcher",
-            "        return partition in self._sent and self._since[partition] <= request_id\n",
-            "        return partition in self.copies\n",
+            "        return partition in self._listed and self._since[partition] <= request_id\n",
+            "        return partition in self.roles\n",
         ),
     ),
     "hw-before-truncation": (
@@ -310,7 +310,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "unbounded-group": (
         Change(
             "actors.groups.classic_checks",
-            "if len(group.members) + len(group.promised) >= settings.max_members:",
+            "if len(group.members) + len(group.pending_members) >= settings.max_members:",
             "if False:",
         ),
         Change(
@@ -363,7 +363,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "            self._position = part.hw  # there is nothing up to there: compaction took it\n",
             "            self._position = part.hw  # there is nothing up to there: compaction took it\n"
             "        else:\n"
-            "            self._goal = self._position\n",
+            "            self._load_until = self._position\n",
         ),
     ),
     "reply-before-commit": (

@@ -266,7 +266,7 @@ class GroupsChecker(Checker):
             self._gone(shard, seen)
         consumer = host.node.actors.get("consumer") if host.node is not None else None
         if isinstance(consumer, GroupConsumerActor) and self._client(host, consumer):
-            changed[consumer.reading.member.link.group] = None
+            changed[consumer.coordinator.member.link.group] = None
         for name in changed:
             self._owners(world, name)
 
@@ -277,7 +277,7 @@ class GroupsChecker(Checker):
         limit = shard.settings.max_members
         live = shard.classic.live(group.name)
         if live is not None:
-            self._bounded(group.name, len(live.members) + len(live.promised), limit)
+            self._bounded(group.name, len(live.members) + len(live.pending_members), limit)
             for classic in live.members.values():
                 size = sum(len(each.metadata) for each in classic.protocols)
                 if size > MAX_MEMBER_BYTES:
@@ -415,7 +415,7 @@ class GroupsChecker(Checker):
 
     def _client(self, host: Host, consumer: GroupConsumerActor) -> bool:
         """Note the member's state, and return whether it has changed."""
-        member = consumer.reading.member
+        member = consumer.coordinator.member
         now = (host.life, member.member, member.epoch, tuple(member.owned))
         before = self._believed.get(host.name)
         self._believed[host.name] = now
@@ -433,7 +433,7 @@ class GroupsChecker(Checker):
             consumer = host.node.actors.get("consumer") if host.node is not None else None
             if not isinstance(consumer, GroupConsumerActor):
                 continue
-            member = consumer.reading.member
+            member = consumer.coordinator.member
             if member.member not in group.consumer.members or member.epoch <= JOINING:
                 continue
             self.premise("G2")

@@ -31,7 +31,7 @@ def rot(stage: ScenarioStage, name: str, offset: int, *, proven: bool = False) -
     path = f"t0-0/{first:020d}.log"
     data = disk.read(path, 0, disk.size(path) or 0)
     at = next(position for position, header in iter_headers(data) if header.base_offset == offset)
-    assert (at < below_recovery_point(disk, path)) is proven, "the scenario did not come to its point"
+    assert (at < below_recovery_point(disk, path)) is proven, "the scenario did not reach the state that it tests"
     disk.corrupt(path, at + 70, 3)
     stage.oracle.lossy.add(name)
 

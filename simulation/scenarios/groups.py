@@ -1,9 +1,9 @@
 """Directed scenarios for consumer groups: three members read three partitions, and a fault happens that triggers a
 historic bug.
 
-A correct coordinator survives each of them without a violation. A `GroupStage` starts when its group
-is stable. Its `partition` is the partition of `__consumer_offsets` with the group, and its `leader` is the group's
-coordinator.
+As in `replication`, a correct coordinator survives each of them without a violation. A `GroupStage` starts when its
+group is stable. Its `partition` is the partition of `__consumer_offsets` with the group, and its `leader` is the
+group's coordinator.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class GroupStage(ScenarioStage):
     def stable(self, group: str, members: int) -> bool:
         """Return whether the group is stable with this number of members."""
         found = coordinator_of(self.world, group)
-        return found is not None and found.picture(group) == ("Stable", members)
+        return found is not None and found.description(group) == ("Stable", members)
 
     def servers(self, *but: str) -> list[str]:
         """Return all brokers and controllers except these."""

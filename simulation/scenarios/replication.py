@@ -102,7 +102,7 @@ class ScenarioStage(Simulation):
     def until(self, condition: Callable[[], bool], limit_s: float = 20.0) -> None:
         """Run until the condition is true. Fail if this takes too long."""
         happened = self.world.run_while(lambda: not condition(), int(limit_s * 1e6))
-        assert happened, "the scenario did not come to its point"
+        assert happened, "the scenario did not reach the state that it tests"
 
     def lose(self, name: str) -> None:
         """Kill a broker, and wait until it is out of the ISR."""

@@ -343,7 +343,7 @@ class ChangesWorkload(Workload):
     def deleted(self, token: object, starts: dict[int, int]) -> None:
         """Never called: this workload does not need this response."""
 
-    def described(self, token: object, picture: Described) -> None:
+    def described(self, token: object, description: Described) -> None:
         """Never called: this workload does not need this response."""
 
     def closed(self) -> None:

@@ -333,7 +333,7 @@ class GroupsWorkload(Workload):
             found = coordinator_of(self.world, group)
             if found is None:
                 return f"GL2: group {group} has no coordinator" if alive else None
-            state, members = found.picture(group)
+            state, members = found.description(group)
             if state != ("Stable" if alive else "Empty") or members != len(alive):
                 return f"GL1: group {group} is {state} with {members} members, {len(alive)} live"
         wrong = [place for place in self.run.workload.places() if len(owned.get(place, ())) != 1]

@@ -196,7 +196,7 @@ class _AdminOutlet:
     def deleted(self, token: object, starts: dict[int, int]) -> None:
         pass
 
-    def described(self, token: object, picture: Described) -> None:
+    def described(self, token: object, description: Described) -> None:
         pass
 
     def answered(self, token: object, answer: Message) -> None:

@@ -284,7 +284,7 @@ class OneTopic(Workload):
     def deleted(self, token: object, starts: dict[int, int]) -> None:
         """Called after a deletion of records. Subclasses may override this."""
 
-    def described(self, token: object, picture: Described) -> None:
+    def described(self, token: object, description: Described) -> None:
         """Never called: this workload does not need this response."""
 
     def answered(self, token: object, answer: Message) -> None:

@@ -67,8 +67,8 @@ class LogCompaction:
         self.log = log
         self.plan = plan
         self.stage = CompactionStage.REPLAYING
-        self.why = ""  # why the cleaning failed
-        self.damage = ""  # why the log is corrupt and must not be used any more
+        self.failure = ""  # why the cleaning failed
+        self.corruption = ""  # why the log is corrupt and must not be used any more
         self.records_before = self.records_after = self.bytes_before = self.bytes_after = 0
         self._segments = [segment for segment in log.segments[:-1] if segment.end <= plan.limit]
         self._producers = Replayed()  # at the end of the segments to clean
@@ -87,7 +87,7 @@ class LogCompaction:
         self._epoch = -1
         self._purged = 0
         self._before_group = (-1, 0, 0)  # the leader epoch and the record counts at the start of the group
-        self._out: CleaningJob | None = None
+        self._running_job: CleaningJob | None = None
         if not self._to_map:
             self._fail("there is nothing to clean")
 
@@ -102,34 +102,34 @@ class LogCompaction:
 
     def job(self) -> CleaningJob | None:
         """Return the next job, or None while a job runs or the cleaning waits for a flush."""
-        if self._out is None and self.stage is CompactionStage.REPLAYING:
+        if self._running_job is None and self.stage is CompactionStage.REPLAYING:
             segments = tuple((one.path, one.base, one.end, one.size) for one in self._segments)
             limit, snapshots = self._segments[-1].end, tuple(self.log.snapshots)
             known = frozenset(self.log.producers.states)
-            self._out = ReplayProducers(self.log.directory, limit, snapshots, segments, known)
-        elif self._out is None and self.stage is CompactionStage.MAPPING:
-            self._out = MapKeys(self._slice(self._to_map[0]), self.plan.dirty, self._map)
-        elif self._out is None and self.stage is CompactionStage.CLEANING:
-            assert self._rules is not None, "rules come with the end of mapping"
+            self._running_job = ReplayProducers(self.log.directory, limit, snapshots, segments, known)
+        elif self._running_job is None and self.stage is CompactionStage.MAPPING:
+            self._running_job = MapKeys(self._slice(self._to_map[0]), self.plan.dirty, self._map)
+        elif self._running_job is None and self.stage is CompactionStage.CLEANING:
+            assert self._rules is not None, "the rules are set when the offset map is complete"
             part, unchanged = self._slice(self._to_clean[0]), self._position < self._unchanged_to
             if unchanged:
                 part = replace(part, most_bytes=min(part.most_bytes, self._unchanged_to - self._position))
-            self._out = CleanSegment(part, self._groups[0][-1].end, self._epoch, self._rules, unchanged)
+            self._running_job = CleanSegment(part, self._groups[0][-1].end, self._epoch, self._rules, unchanged)
         else:
             return None
-        return self._out
+        return self._running_job
 
     def on_result(self, job: CleaningJob, result: Found | None, error: str | None = None) -> None:
         """Take the result of a job. If the log has lost one of the segments meanwhile, the cleaning fails."""
-        if job is not self._out:
+        if job is not self._running_job:
             return
-        self._out = None
+        self._running_job = None
         if not self._intact():
             self._fail("the log has lost some of what was being cleaned")
         elif result is None:
             self._fail(error or "a segment could not be read")
         elif result.damage is not None:
-            self.damage = result.damage
+            self.corruption = result.damage
             self._fail(result.damage)
         elif isinstance(result, Replayed):
             self._producers = result
@@ -214,7 +214,7 @@ class LogCompaction:
 
     def _cleaned(self, found: Cleaned) -> None:
         new = self._new
-        assert new is not None, "a group is at hand"
+        assert new is not None, "a group of segments is being cleaned"
         if found.changed and not self._changed:
             self._changed, self._unchanged_to, self._position = True, self._position, 0
             self._epoch, self.records_before, self.records_after = self._before_group
@@ -267,4 +267,4 @@ class LogCompaction:
             return
         if self._new is not None and self._new.size and self.stage is CompactionStage.CLEANING:
             self.log.disk.delete(self._new.path)
-        self.stage, self.why, self._out = CompactionStage.FAILED, why, None
+        self.stage, self.failure, self._running_job = CompactionStage.FAILED, why, None

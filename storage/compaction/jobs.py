@@ -255,7 +255,7 @@ def clean(data: memoryview, header: BatchHeader, rules: Rules, *, needed: bool) 
     if horizon == header.delete_horizon:
         records = b"".join(body[span.start : span.end] for span in stay)
     else:
-        assert horizon is not None, "a horizon is never taken back"
+        assert horizon is not None, "a batch with a delete horizon keeps it"
         records = _moved(body, stay, header.base_timestamp - horizon)
         header = replace(header, base_timestamp=horizon, attributes=header.attributes | DELETE_HORIZON)
     readable = len(records) <= MAX_DECOMPRESSED

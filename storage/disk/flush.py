@@ -1,7 +1,7 @@
 """Runs one flush of a real disk (a group commit) in a thread of its own.
 
 The node continues while a flush runs. It may append to a file that is being synced, replace the file again, rename its
-directory or delete it. An append does no harm. The other operations need a lock, the disk's `_moving`. A thread holds
+directory or delete it. An append does no harm. The other operations need the disk's `_rename_lock`. A thread holds
 it for a single rename or open, and never during an fsync:
 
 - Each file to flush is a `FlushTarget` with a path. With the lock held, the node changes the path when it renames, and
@@ -102,12 +102,12 @@ class FlushTarget:
 class Pending(FlushTarget):
     """A replacement that is not renamed yet: its content, and the path of the temporary file that holds it."""
 
-    __slots__ = ("asked", "data", "temporary")
+    __slots__ = ("data", "original_path", "temporary")
 
     def __init__(self, path: str, data: bytes, temporary: str) -> None:
         super().__init__(path)
         self.data = data
-        self.asked = path  # the path when the flush began
+        self.original_path = path  # the path when the flush began
         self.temporary = temporary
 
 
@@ -117,13 +117,13 @@ class _Round:
     def __init__(self, sync: Callable[[FlushTarget], None], targets: Sequence[FlushTarget]) -> None:
         self.outcomes: SimpleQueue[Exception | None] = SimpleQueue()  # one for each target
         self._sync = sync
-        self._left = deque(targets)
+        self._remaining = deque(targets)
 
     def share(self) -> None:
         """Sync one target after the other until the list is empty."""
         while True:
             try:
-                target = self._left.popleft()
+                target = self._remaining.popleft()
             except IndexError:
                 return
             outcome: Exception | None = StorageError("a thread of the flush died")
@@ -195,9 +195,9 @@ class RealFlush:
         self._isolated = isolated
         self._root = root
         self._system = system
-        self._whole = whole
+        self._file_system_sync = whole
         self._threads = threads
-        self._moving = moving
+        self._rename_lock = moving
         self._files = files
         self._directories = directories
         self._by_path: dict[str, list[FlushTarget]] = {}  # filled at the first move or deletion during the flush
@@ -250,16 +250,16 @@ class RealFlush:
         if len(targets) <= FEW:
             self._threads.each(sync, targets)
             return
-        if self._whole.usable(len(targets)):
-            self._whole.sync()
+        if self._file_system_sync.usable(len(targets)):
+            self._file_system_sync.sync()
             return
-        self._whole.instead(partial(self._threads.each, sync, targets), len(targets))
+        self._file_system_sync.instead(partial(self._threads.each, sync, targets), len(targets))
 
     def _sync_content(self, target: FlushTarget) -> None:
         if target.fd is not None:
             self._sync(target, target.fd, self._system.sync_file)
             return
-        with self._moving:
+        with self._rename_lock:
             if target.gone:
                 return
             path = target.temporary if isinstance(target, Pending) else target.path
@@ -272,7 +272,7 @@ class RealFlush:
             os.close(fd)
 
     def _put_in_place(self, pending: Pending) -> None:
-        with self._moving:
+        with self._rename_lock:
             temporary = f"{self._root}/{pending.temporary}"
             if pending.gone:
                 os.unlink(temporary)
@@ -284,14 +284,14 @@ class RealFlush:
                 os.unlink(temporary)
                 return
             # It was renamed during the flush, so the directories above its new path need a sync too.
-            if pending.path != pending.asked:
+            if pending.path != pending.original_path:
                 above = [FlushTarget(path) for path in ancestors(pending.path)]
                 self._directories.extend(above)
                 for target in above:
                     self._note(target)
 
     def _sync_directory(self, target: FlushTarget) -> None:
-        with self._moving:
+        with self._rename_lock:
             if target.gone:
                 return
             fd = self._open(target.path)

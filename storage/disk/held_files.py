@@ -68,35 +68,35 @@ class FileHolds:
         self._root = root
         self._disk = disk
         self._reaper = reaper
-        self._most = most
-        self._named: WeakValueDictionary[str, FileHold] = WeakValueDictionary()
+        self._max_open = most
+        self._by_path: WeakValueDictionary[str, FileHold] = WeakValueDictionary()
         self._deleted: WeakValueDictionary[int, FileHold] = WeakValueDictionary()
 
     def hold(self, path: str) -> FileHold:
         """Hold the file at this path. The file must exist."""
-        held = self._named.get(path)
+        held = self._by_path.get(path)
         if held is None:
-            held = self._named[path] = FileHold(self._disk, self._reaper, path)
+            held = self._by_path[path] = FileHold(self._disk, self._reaper, path)
         return held
 
     def move(self, old: str, new: str) -> None:
         """Note the new name of a file, or of a directory with its content."""
-        for held in [held for path, held in self._named.items() if inside(path, old)]:
-            del self._named[held.path]
+        for held in [held for path, held in self._by_path.items() if inside(path, old)]:
+            del self._by_path[held.path]
             held.path = moved(held.path, old, new)
-            self._named[held.path] = held
+            self._by_path[held.path] = held
 
     def outlive(self, path: str) -> set[str]:
         """Open the held files at or below `path`, which will be unlinked now. Returns the full paths of the opened
         files.
         """
-        if not self._named:
+        if not self._by_path:
             return set()
         kept = set()
-        for held in [held for known, held in self._named.items() if inside(known, path)]:
+        for held in [held for known, held in self._by_path.items() if inside(known, path)]:
             full = f"{self._root}/{held.path}"
-            if held.outlive(full, may_open=len(self._deleted) < self._most):
+            if held.outlive(full, may_open=len(self._deleted) < self._max_open):
                 self._deleted[id(held)] = held
                 kept.add(full)
-            del self._named[held.path]
+            del self._by_path[held.path]
         return kept

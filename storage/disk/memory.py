@@ -322,8 +322,8 @@ class MemoryDisk:
         return self._flush
 
     def finish_flush(self, flush: FlushTask, error: StorageError | None = None) -> Generation:
-        assert isinstance(flush, MemoryFlush), "a flush of another disk"
-        assert flush is self._flush, "this flush is not the one in progress"
+        assert isinstance(flush, MemoryFlush), "the flush belongs to this disk"
+        assert flush is self._flush, "the flush is the one in progress"
         assert flush.done or error is not None, "a flush must have run before it is finished"
         self._flush = None
         if error is not None:

@@ -42,7 +42,7 @@ from .interface import ONE_BUFFER, Buffer, DiskFull, FlushTask, Generation, OutO
 from .path_tree import parent
 from .pending_replaces import PendingReplaces
 from .reaper import Reaper
-from .reserved_space import NO_ROOM, KeptRoom
+from .reserved_space import NO_ROOM, ReservedSpace
 from .syncfs import FileSystemSync
 from .unsynced import LOCK, REPLACING, Unsynced, ancestors, checked, checked_directory, inside
 
@@ -70,7 +70,7 @@ class RealDisk(FileReader):
         super().__init__(Path(os.path.abspath(root)), system)
         self._reserve = reserve
         self._clock = clock
-        self._failed: str | None = None
+        self._failure: str | None = None
         self._unsynced = Unsynced()
         self._open = OpenFiles(self._root, open_files or open_file_limit(), self._unsynced.files)
         self._overlay = PendingReplaces()
@@ -80,11 +80,11 @@ class RealDisk(FileReader):
         self._flush: RealFlush | None = None  # the flush in progress
         self._reaper = Reaper()
         self._holds = FileHolds(self._root, self, self._reaper, max(1, self._open.limit // DELETED_SHARE))
-        self._moving = threading.Lock()  # held while names change that a flush may be using
+        self._rename_lock = threading.Lock()  # held while names change that a flush may be using
         self._threads = FlushThreads()
         # The time of the last measurement, and the free bytes then, minus the bytes written since.
         self._free = (float("-inf"), 0)
-        self._kept: KeptRoom | None = None  # set by `lock` if there is a reserve
+        self._reserved_space: ReservedSpace | None = None  # set by `lock` if there is a reserve
         self._lock: int | None = None  # the descriptor that holds the flock, set by `lock`
         try:
             os.makedirs(self._root, exist_ok=True)
@@ -93,7 +93,7 @@ class RealDisk(FileReader):
             raise StorageError(sentence("open", self._root, error)) from error
         self._ignores_case = os.path.isdir(f"{self._root}/{REPLACING.upper()}")
         sync_all = self._system.sync_all if self._system.can_sync_all(self._root) else None
-        self._whole = FileSystemSync(self._root, sync_all, self._system.unwritten_bytes, clock)
+        self._file_system_sync = FileSystemSync(self._root, sync_all, self._system.unwritten_bytes, clock)
 
     # -- state and reading
 
@@ -107,7 +107,7 @@ class RealDisk(FileReader):
 
     @property
     def failed(self) -> str | None:
-        return self._failed
+        return self._failure
 
     @property
     def ignores_case(self) -> bool:
@@ -124,8 +124,8 @@ class RealDisk(FileReader):
                 free = self._system.free(self._root) - self._reserve
             except OSError as error:
                 raise StorageError(sentence("ask for the free space of", self._root, error)) from error
-            if free > 0 and self._kept is not None and not self._kept.full:
-                self._kept.refill()
+            if free > 0 and self._reserved_space is not None and not self._reserved_space.full:
+                self._reserved_space.refill()
             self._free = (self._clock(), free)
         return max(0, free)
 
@@ -157,7 +157,7 @@ class RealDisk(FileReader):
     # -- writing
 
     def append(self, path: str, data: Buffer | Sequence[Buffer], *, lazy: bool = False) -> Generation:
-        if self._failed is not None:
+        if self._failure is not None:
             self._working(f"append to {path}")
         buffers = [data] if isinstance(data, ONE_BUFFER) else list(data)
         file, created = self._open.use(path), False
@@ -248,7 +248,7 @@ class RealDisk(FileReader):
             raise StorageError(f"rename {old} to {new}: {new} must be a new name, and not inside of {old}")
         self._make_directories("rename", parent(new))
         try:
-            with self._moving:
+            with self._rename_lock:
                 if os.path.lexists(source):
                     os.rename(source, target)
                 if old in self._isolated:
@@ -279,7 +279,7 @@ class RealDisk(FileReader):
         return self._unsynced.ask(prefix)
 
     def dirty(self) -> bool:
-        return bool(self._unsynced) and self._failed is None
+        return bool(self._unsynced) and self._failure is None
 
     def start_flush(self) -> FlushTask:
         assert self._flush is None, "one flush at a time"
@@ -293,14 +293,14 @@ class RealDisk(FileReader):
                 except OSError:
                     break
         for pending in self._overlay:
-            pending.asked = pending.path
+            pending.original_path = pending.path
         self._flush = RealFlush(
             self.written,
             self._root,
             self._system,
-            self._whole,
+            self._file_system_sync,
             self._threads,
-            self._moving,
+            self._rename_lock,
             files,
             [FlushTarget(path) for path in directories],
             list(self._overlay),
@@ -309,12 +309,12 @@ class RealDisk(FileReader):
         return self._flush
 
     def finish_flush(self, flush: FlushTask, error: StorageError | None = None) -> Generation:
-        assert isinstance(flush, RealFlush), "a flush of another disk"
-        assert flush is self._flush, "this flush is not the one in progress"
+        assert isinstance(flush, RealFlush), "the flush belongs to this disk"
+        assert flush is self._flush, "the flush is the one in progress"
         assert flush.done or error is not None, "a flush must have run before it is finished"
         self._flush = None
         if error is not None:
-            self._failed = self._failed or str(error)
+            self._failure = self._failure or str(error)
             return self.synced
         for pending in flush.replaces:
             if self._overlay.get(pending.path) is pending:
@@ -348,12 +348,12 @@ class RealDisk(FileReader):
         for name in os.listdir(f"{self._root}/{REPLACING}"):  # replacements that the previous process did not finish
             self._discard(Pending(name, b"", f"{REPLACING}/{name}"))
         if self._reserve:
-            self._kept = KeptRoom(self._root)
+            self._reserved_space = ReservedSpace(self._root)
 
     def close(self) -> None:
         self._open.close_below("")
         self._reaper.close()
-        self._whole.close()
+        self._file_system_sync.close()
         self._threads.close()
         if self._lock is not None:
             os.close(self._lock)
@@ -394,7 +394,7 @@ class RealDisk(FileReader):
             shutil.copyfile(self._full(path), temporary)
             with open(temporary, "rb") as copy:
                 os.fsync(copy.fileno())  # a power failure must not replace durable records by an empty file
-            with self._moving:
+            with self._rename_lock:
                 os.replace(temporary, self._full(path))
         except OSError as error:
             with suppress(OSError):
@@ -411,8 +411,8 @@ class RealDisk(FileReader):
         checked(path)
 
     def _working(self, operation: str) -> None:
-        if self._failed is not None:
-            raise StorageError(f"{operation}: the disk has failed: {self._failed}")
+        if self._failure is not None:
+            raise StorageError(f"{operation}: the disk has failed: {self._failure}")
 
     def _error(self, operation: str, path: str, error: OSError, *, writing: bool = True) -> StorageError:
         text = sentence(operation, path, error)
@@ -421,7 +421,7 @@ class RealDisk(FileReader):
         if error.errno in OUT_OF_DESCRIPTORS:
             return OutOfDescriptors(text)
         if writing and error.errno not in REFUSED:
-            self._failed = text
+            self._failure = text
         return StorageError(text)
 
     def _write_all(self, fd: int, buffers: Sequence[Buffer]) -> int:
@@ -445,7 +445,7 @@ class RealDisk(FileReader):
         try:
             return self._system.writev(fd, buffers)
         except OSError as error:
-            if error.errno not in NO_ROOM or self._kept is None or not self._kept.give_bytes():
+            if error.errno not in NO_ROOM or self._reserved_space is None or not self._reserved_space.give_bytes():
                 raise
         self._free = (self._clock(), 0)  # `free()` returns 0 from now on, so that the broker refuses new records
         return self._system.writev(fd, buffers)
@@ -457,14 +457,14 @@ class RealDisk(FileReader):
                 self._open.close(path)
                 os.unlink(self._full(path))
         except OSError as error:
-            self._failed = sentence("take back the half-written", path, error) + f" (after: {cause})"
+            self._failure = sentence("take back the half-written", path, error) + f" (after: {cause})"
 
     def _make(self, full: str, open_file: Callable[[int], F]) -> F:
         """Create and open a file. If the file system has no free inode, use one of the reserved empty files."""
         try:
             return open_file(os.O_CREAT | os.O_EXCL)
         except OSError as error:
-            if error.errno not in NO_ROOM or self._kept is None or not self._kept.give_file(full):
+            if error.errno not in NO_ROOM or self._reserved_space is None or not self._reserved_space.give_file(full):
                 raise
         return open_file(0)
 
@@ -502,7 +502,7 @@ class RealDisk(FileReader):
         """Tell the flush in progress about a deletion, so that it neither uses the path nor restores it."""
         if self._flush is None:
             return
-        with self._moving:
+        with self._rename_lock:
             self._flush.forget(path)
 
     def _supersede(self, pending: Pending) -> None:

@@ -24,7 +24,7 @@ FILES = 32
 NO_ROOM = {errno.ENOSPC, errno.EDQUOT}
 
 
-class KeptRoom:
+class ReservedSpace:
     """The reserved space of a data directory. `RealDisk.lock` creates it, so only the owner of the directory has
     one.
     """
@@ -32,14 +32,14 @@ class KeptRoom:
     def __init__(self, root: str) -> None:
         self._directory = f"{root}/{KEPT}"
         self._room = f"{self._directory}/room"
-        self._left = 0  # reserved bytes
+        self._reserved_bytes = 0  # reserved bytes
         self._files: list[str] = []
         self.refill()
 
     @property
     def full(self) -> bool:
         """Whether the reserve is complete."""
-        return self._left == ROOM and len(self._files) == FILES
+        return self._reserved_bytes == ROOM and len(self._files) == FILES
 
     def refill(self) -> None:
         """Fill the reserve again, as far as the disk has space."""
@@ -49,7 +49,7 @@ class KeptRoom:
             try:
                 _extend(fd)
             finally:
-                self._left = os.fstat(fd).st_size
+                self._reserved_bytes = os.fstat(fd).st_size
                 os.close(fd)
             for number in range(FILES):
                 path = f"{self._directory}/{number}"
@@ -59,11 +59,11 @@ class KeptRoom:
 
     def give_bytes(self) -> bool:
         """Free some of the reserved blocks. Returns False if none are left."""
-        if self._left <= 0:
+        if self._reserved_bytes <= 0:
             return False
-        self._left = max(0, self._left - SLICE)
+        self._reserved_bytes = max(0, self._reserved_bytes - SLICE)
         try:
-            os.truncate(self._room, self._left)
+            os.truncate(self._room, self._reserved_bytes)
         except OSError:
             return False
         return True

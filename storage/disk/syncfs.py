@@ -104,14 +104,14 @@ class FileSystemSync:
         self._fd = -1 if sync is None else os.open(root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         self._not_before = float("-inf")
         self._slow = 0.0  # the duration of the last slow call
-        self._each = 0.0  # the average seconds per file when many are synced one by one; 0: unknown
+        self._seconds_per_file = 0.0  # the average seconds per file when many are synced one by one; 0: unknown
         # The time of the last look at the unwritten bytes, and whether they were few.
         self._little = (float("-inf"), False)
 
     def usable(self, files: int) -> bool:
         """Whether one `sync` is the better choice now than syncing this number of files one by one."""
         now = self._clock()
-        if self._fd < 0 or (now < self._not_before and files * self._each <= self._slow):
+        if self._fd < 0 or (now < self._not_before and files * self._seconds_per_file <= self._slow):
             return False
         if now - self._little[0] >= LOOK_SECONDS:
             self._little = (now, self._unwritten() <= LITTLE)
@@ -119,7 +119,7 @@ class FileSystemSync:
 
     def sync(self) -> None:
         """Make every earlier write durable. Returns when that is done. Raises OSError."""
-        assert self._sync is not None, "ask first whether it is usable"
+        assert self._sync is not None, "syncfs is called only where it is available"
         began = self._clock()
         self._sync(self._fd)
         took = self._clock() - began
@@ -131,7 +131,9 @@ class FileSystemSync:
         began = self._clock()
         sync()
         took = (self._clock() - began) / files
-        self._each = self._each + (took - self._each) / 4 if self._each else took
+        self._seconds_per_file = (
+            self._seconds_per_file + (took - self._seconds_per_file) / 4 if self._seconds_per_file else took
+        )
 
     def close(self) -> None:
         """Close the descriptor."""

@@ -134,8 +134,8 @@ class Log:
         self._safe_end = recovered.end  # every record below this offset survives a power failure
         # (generation, the value of `_safe_end` after its flush).
         self._unsynced: deque[tuple[Generation, int]] = deque()
-        self._reset: Generation | None = None  # the generation of a reset that is not durable yet
-        self._purged_then = -1  # the value of `purged` once that reset is durable
+        self._reset_generation: Generation | None = None  # the generation of a reset that is not durable yet
+        self._purged_after_reset = -1  # the value of `purged` once that reset is durable
 
     @classmethod
     def open(
@@ -163,7 +163,7 @@ class Log:
             named = disk.replace(path, metadata)
             # If a crash loses the topic id, no topic can use the log, so no record counts as durable before the id is.
             if log.lazy:
-                log._reset = named
+                log._reset_generation = named
         if settings.compacted:
             log.compact(0)
         log._repair(recovered)
@@ -226,7 +226,7 @@ class Log:
         """Whether a reset or the topic id is not durable yet. A crash may undo it, so the records do not count as
         durable.
         """
-        return self._reset is not None
+        return self._reset_generation is not None
 
     @property
     def name(self) -> str:
@@ -235,13 +235,13 @@ class Log:
     @property
     def settled(self) -> bool:
         """Whether the log waits for no flush. Then `synced` need not be called."""
-        waits = self._unsynced or self._reset is not None or self._swapper.swapping
+        waits = self._unsynced or self._reset_generation is not None or self._swapper.swapping
         return not waits and self._trimmer.settled
 
     @property
     def durable_end(self) -> int:
         """The end of the records that count as durable. With durability "os" that is the log end."""
-        if self._reset is not None:
+        if self._reset_generation is not None:
             return 0
         safe, end = self._safe_end, self.chain.end
         return end if self.lazy or safe > end else safe
@@ -251,7 +251,7 @@ class Log:
         """The offset to checkpoint as recovery point: all records below it are really durable. It is 0 during a
         reset.
         """
-        if self._reset is not None:
+        if self._reset_generation is not None:
             return 0
         return min(self._safe_end, self.chain.end)
 
@@ -278,7 +278,7 @@ class Log:
         patch(data, chain.end, epoch)
         header = parse_header(data)
         assert header.size == len(data), f"a batch of {header.size} bytes expected, {len(data)} bytes found"
-        assert len(data) <= chain.settings.max_batch_bytes, f"a batch of {header.size} bytes was let in"
+        assert len(data) <= chain.settings.max_batch_bytes, f"a batch of {header.size} bytes is above the limit"
         if epoch != chain.epochs.latest:
             self.assign_epoch(epoch)
         appended = self._write(data, [header], now_ms)
@@ -518,7 +518,7 @@ class Log:
         """
         chain = self.chain
         self._swapper.abandon()
-        self._purged_then = max(purged, chain.purged)
+        self._purged_after_reset = max(purged, chain.purged)
         self._safe_end = 0
         while chain.segments:
             chain.delete(len(chain.segments) - 1)
@@ -534,8 +534,8 @@ class Log:
         chain.write_epochs(chain.epochs)
         if self._snapshots.producers.states:
             self._snapshots.write_first(offset)
-        self._reset = self._trimmer.write_start(offset)
-        return self._reset
+        self._reset_generation = self._trimmer.write_start(offset)
+        return self._reset_generation
 
     # Flushing
 
@@ -558,18 +558,18 @@ class Log:
         """Note that every write up to `generation` is durable. Returns whether `durable_end` or `durable_start` has
         moved, or a reset has become durable.
         """
-        before, reset = self.durable_end, self._reset
-        if self._reset is not None and generation >= self._reset:
-            self._reset = None
-            if self._purged_then > self.chain.purged:
-                self.chain.compact(self._purged_then)
+        before, reset = self.durable_end, self._reset_generation
+        if self._reset_generation is not None and generation >= self._reset_generation:
+            self._reset_generation = None
+            if self._purged_after_reset > self.chain.purged:
+                self.chain.compact(self._purged_after_reset)
         while self._unsynced and self._unsynced[0][0] <= generation:
             self._safe_end = max(self._safe_end, self._unsynced.popleft()[1])
         self._swapper.synced(generation)
         began = self._trimmer.synced(generation)
         if self._trimmer.retire_to:
             self._trimmer.retire(self.recovery_point)
-        return began or self.durable_end != before or self._reset is not reset
+        return began or self.durable_end != before or self._reset_generation is not reset
 
     def close_clean(self) -> None:
         """Write the snapshot and the indexes that make the next start fast. Then request a flush of everything; see

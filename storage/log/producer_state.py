@@ -85,7 +85,7 @@ class ProducerStates:
     def __init__(self) -> None:
         self.states: dict[int, ProducerState] = {}
         self.forgotten = False  # whether any state has expired
-        self._wrote: dict[int, None] = {}  # producers that have written since the last call of `expire`
+        self._recent_writers: dict[int, None] = {}  # producers that have written since the last call of `expire`
         # When each producer wrote last, the oldest first; None before the first call of `expire`.
         self._seen: dict[int, int] | None = None
 
@@ -137,7 +137,7 @@ class ProducerStates:
         pid, epoch = header.producer_id, header.producer_epoch
         if pid < 0:
             return
-        self._wrote[pid] = None
+        self._recent_writers[pid] = None
         state = self.states.get(pid)
         same = state if state is not None and state.epoch == epoch else None
         if header.is_control:
@@ -165,10 +165,10 @@ class ProducerStates:
             ages = {pid: min(max(0, wall_ms - one.last_timestamp), oldest) for pid, one in self.states.items()}
             seen = {pid: now_ms - ages[pid] for pid in sorted(ages, key=ages.__getitem__, reverse=True)}
         else:
-            for pid in self._wrote:
+            for pid in self._recent_writers:
                 seen.pop(pid, None)
                 seen[pid] = now_ms
-        self._wrote = {}
+        self._recent_writers = {}
         old = [pid for pid, _ in takewhile(lambda last: now_ms - last[1] >= expiration_ms, seen.items())]
         for pid in old:
             del seen[pid], self.states[pid]

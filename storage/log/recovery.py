@@ -155,7 +155,7 @@ class _Recovery:
         self.paths: dict[int, str] = {}  # the path of each segment, by base offset
         self.known = job.recovery_point or 0  # the recovery point, or 0 if unknown
         self.segments: list[Segment] = []
-        self.doomed: list[str] = []
+        self.to_delete: list[str] = []
         self.truncated = 0
         self.log_start = 0
         self.deleted = 0  # all records below this offset were deleted on purpose
@@ -170,7 +170,7 @@ class _Recovery:
     def run(self) -> Recovered:
         names = self.reader.list(self.directory)
         self.paths, left = segments_in(self.directory, names)
-        self.doomed += left
+        self.to_delete += left
         bases = list(self.paths)
         corrupt: str | None = None
         purged = read_purged(self.reader, self.directory)
@@ -201,7 +201,7 @@ class _Recovery:
         self.epochs.truncate_from_end(self.end)
         self.epochs.truncate_from_start(start)
         kept = {segment.base for segment in self.segments}
-        self.doomed += self._strays(names, kept)
+        self.to_delete += self._strays(names, kept)
         return Recovered(
             directory=self.directory,
             start=start,
@@ -212,7 +212,7 @@ class _Recovery:
             segments=tuple(self.segments),
             producers=self.producers,
             snapshots=tuple(offset for offset in self.usable if offset <= self.end),
-            doomed=tuple(self.doomed),
+            doomed=tuple(self.to_delete),
             durable=min(self.known, self.end),
             clean=self.clean,
             missing=tuple((base, snapshot) for base, snapshot in self.missing.items() if base in kept),
@@ -382,7 +382,7 @@ class _Recovery:
             self._doom(base)
 
     def _doom(self, base: int) -> None:
-        self.doomed.append(self.paths[base])
+        self.to_delete.append(self.paths[base])
 
     def _strays(self, names: Iterable[str], kept: set[int]) -> list[str]:
         """Return the paths of indexes without a segment, of unusable snapshots, and of files that a crash left during a

@@ -49,12 +49,12 @@ class SegmentSwapper:
         self._swap: _Swap | None = None
         # Swap files that keep their name until the deletion of the old segments is durable.
         self._unnamed: list[tuple[Segment, Generation]] = []
-        self._named = Generation(0)  # the generation of the last rename to a normal name
+        self._last_rename_generation = Generation(0)  # the generation of the last rename to a normal name
 
     @property
     def swapping(self) -> bool:
         """Whether a replacement is in progress. `synced` continues it."""
-        return self._swap is not None or bool(self._unnamed) or self._named > self._chain.disk.synced
+        return self._swap is not None or bool(self._unnamed) or self._last_rename_generation > self._chain.disk.synced
 
     def replace_group(self, group: Sequence[Segment], cleaned: Segment, purged: int) -> None:
         """Begin to replace a group by a completely written segment, whose path ends with `.cleaned`.
@@ -63,7 +63,9 @@ class SegmentSwapper:
         """
         chain = self._chain
         assert not self.swapping, "one replacement at a time"
-        assert (cleaned.base, cleaned.end) == (group[0].base, group[-1].end), "it has other offsets than the group"
+        assert (cleaned.base, cleaned.end) == (group[0].base, group[-1].end), (
+            "the cleaned segment covers the offsets of the segments that it replaces"
+        )
         chain.compact(max(purged, chain.purged, 0))
         self._swap = _Swap(list(group), cleaned, chain.disk.written)
 
@@ -87,7 +89,7 @@ class SegmentSwapper:
         for segment, emptied in waiting:
             if emptied <= generation and segment in chain.segments:
                 name = log_path(chain.directory, segment.base)
-                self._named = chain.disk.rename(segment.path, name)
+                self._last_rename_generation = chain.disk.rename(segment.path, name)
                 segment.path = name
 
     def _decide(self, swap: _Swap) -> None:

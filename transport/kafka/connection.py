@@ -44,17 +44,17 @@ class Connection(asyncio.BufferedProtocol):
     """The connection of one client. All methods run on the event loop's thread."""
 
     __slots__ = (
-        "_ending",
+        "_closing",
+        "_continue_scheduled",
         "_filled",
         "_frame",
-        "_full",
-        "_going_on",
-        "_leaving",
         "_length",
         "_listener",
         "_paused",
         "_redirection",
         "_start",
+        "_unwritten_parts",
+        "_write_buffer_full",
         "active",
         "blocked",
         "exchanges",
@@ -76,10 +76,12 @@ class Connection(asyncio.BufferedProtocol):
         self.exchanges: deque[RequestContext] = deque()  # requests that have begun, in their order
         self.replies: list[Records] = []  # the parts of the responses that leave at the end of this turn
         self.unsent = 0  # bytes in `replies`
-        self._leaving: deque[memoryview | StoredRecords] = deque()  # response parts that the transport has not got yet
-        self._full = False  # the transport's write buffer is full
-        self._going_on = False  # `_continue` is scheduled
-        self._ending = False  # the connection closes when all responses have left
+        self._unwritten_parts: deque[memoryview | StoredRecords] = (
+            deque()
+        )  # response parts that the transport has not got yet
+        self._write_buffer_full = False  # the transport's write buffer is full
+        self._continue_scheduled = False  # `_continue` is scheduled
+        self._closing = False  # the connection closes when all responses have left
         self.blocked = 0  # bytes of responses in memory that the client does not read; 0 for a client that reads them
         self.waiting = False  # the listener knows that the next request may begin
         self.active = 0.0  # the last time at which bytes moved, on the loop's clock
@@ -109,29 +111,29 @@ class Connection(asyncio.BufferedProtocol):
         self._listener.buffered -= self.queued + len(self._frame or b"")
         self._frame, self._start, self.queued = None, b"", 0
         self.frames.clear()
-        self._leaving.clear()
+        self._unwritten_parts.clear()
         self._listener.closed(self)
 
     def eof_received(self) -> bool:
         return False  # close the connection: a client that closes its side gets no more responses
 
     def pause_writing(self) -> None:
-        self._full = True
+        self._write_buffer_full = True
 
     def resume_writing(self) -> None:
         """Continue in a later callback. Otherwise a transport that fails or closes during this call would end its
         connection twice.
         """
-        self._full = False
-        self._go_on()
+        self._write_buffer_full = False
+        self._proceed()
 
-    def _go_on(self) -> None:
-        if not self._going_on:
-            self._going_on = True
+    def _proceed(self) -> None:
+        if not self._continue_scheduled:
+            self._continue_scheduled = True
             asyncio.get_running_loop().call_soon(self._continue)
 
     def _continue(self) -> None:
-        self._going_on = False
+        self._continue_scheduled = False
         self.active = self._listener.now
         self._push()
         self.more()
@@ -146,7 +148,7 @@ class Connection(asyncio.BufferedProtocol):
             self.transport.write(self._redirection.answer(nbytes))
             return
         self.active = self._listener.now
-        self._listener.counted.bytes_in += nbytes
+        self._listener.counters.bytes_in += nbytes
         if self._frame is None:
             self._parse(self._start + self._listener.scratch[:nbytes])
         else:
@@ -180,7 +182,7 @@ class Connection(asyncio.BufferedProtocol):
     def _not_a_request(self, data: bytes, length: int) -> None:
         listener = self._listener
         if listener.native_port and self in listener.silent and is_zeromq_greeting(data):
-            assert self.transport is not None, "it is connected"
+            assert self.transport is not None, "the connection has a transport"
             self._redirection = Redirection(listener.native_port)
             self.transport.write(self._redirection.answer(len(data)))
         else:
@@ -196,7 +198,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def _fill(self) -> None:
         frame = self._frame
-        assert frame is not None, "something is being filled"
+        assert frame is not None, "a frame is being received"
         if self._filled < len(frame):
             return
         if len(frame) == self._length:
@@ -222,7 +224,7 @@ class Connection(asyncio.BufferedProtocol):
     @property
     def closing(self) -> bool:
         """Whether the connection is closed or will be, so that no more requests begin."""
-        return self._ending or self.transport is None or self.transport.is_closing()
+        return self._closing or self.transport is None or self.transport.is_closing()
 
     @property
     def amid(self) -> bool:
@@ -276,9 +278,9 @@ class Connection(asyncio.BufferedProtocol):
             return
         self.active = self._listener.now
         if len(parts) == 1 and type(only := parts[0]) is bytes and len(only) <= LARGE and not self.blocked:
-            assert self.transport is not None, "it is not closing"
+            assert self.transport is not None, "a connection that is not closing has a transport"
             self.transport.write(only)  # an acknowledgement, as a rule
-            if self._full:
+            if self._write_buffer_full:
                 self._push()  # counts the unread bytes
             self.more()
             return
@@ -289,14 +291,14 @@ class Connection(asyncio.BufferedProtocol):
                 continue
             self._queue(small)
             small = []
-            self._leaving.append(part if isinstance(part, StoredRecords) else memoryview(part))
+            self._unwritten_parts.append(part if isinstance(part, StoredRecords) else memoryview(part))
         self._queue(small)
         self._push()
         self.more()
 
     def _queue(self, parts: list[Buffer]) -> None:
         if parts:
-            self._leaving.append(memoryview(parts[0] if len(parts) == 1 else b"".join(parts)))
+            self._unwritten_parts.append(memoryview(parts[0] if len(parts) == 1 else b"".join(parts)))
 
     def _push(self) -> None:
         """Give the transport the next parts until its buffer is full. Records in the log are read piece by piece.
@@ -304,14 +306,14 @@ class Connection(asyncio.BufferedProtocol):
         After TURN_BYTES this stops and continues in a later callback. Otherwise a client that reads fast would block
         the whole node.
         """
-        assert self.transport is not None, "it was connected"
+        assert self.transport is not None, "the connection has a transport"
         if self.transport.is_closing():
             return  # `connection_lost` cleans up, now or later
-        leaving, left = self._leaving, TURN_BYTES
-        while leaving and not self._full and not self.transport.is_closing():
+        leaving, left = self._unwritten_parts, TURN_BYTES
+        while leaving and not self._write_buffer_full and not self.transport.is_closing():
             part = leaving[0]
             if left <= 0:
-                self._go_on()
+                self._proceed()
                 break
             if isinstance(part, StoredRecords):
                 self._read_on(part)
@@ -319,21 +321,21 @@ class Connection(asyncio.BufferedProtocol):
             leaving.popleft()
             left -= len(part)
             self.transport.write(part)
-        if leaving or self._full:
+        if leaving or self._write_buffer_full:
             in_memory = sum(part.in_memory if isinstance(part, StoredRecords) else len(part) for part in leaving)
             self._listener.blocked(self, max(1, self.transport.get_write_buffer_size() + in_memory))
         else:
             self._listener.blocked(self, 0)
-            if self._ending:
+            if self._closing:
                 self.transport.close()
 
     def _read_on(self, records: StoredRecords) -> None:
         """Read the next piece of the response from the log."""
         if not len(records):
-            self._leaving.popleft()
+            self._unwritten_parts.popleft()
             return
         try:
-            self._leaving.appendleft(memoryview(records.read(self._listener.piece)))
+            self._unwritten_parts.appendleft(memoryview(records.read(self._listener.piece)))
         except (CorruptLog, StorageError) as error:
             self._listener.unreadable(self, records, str(error))
 
@@ -359,7 +361,7 @@ class Connection(asyncio.BufferedProtocol):
             return
         if abort:
             self.transport.abort()
-        elif not self._ending:
+        elif not self._closing:
             self.flush()
-            self._ending = True
+            self._closing = True
             self._push()

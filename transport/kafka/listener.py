@@ -5,7 +5,7 @@
 
 The listener makes no decisions, and its connections are its only state. The handler of an API (`apis/`) sends messages
 to actors of the same node. Each connection has a route (`@kafka-7`), and each request is an actor on this route. So an
-actor sends its answer to `@kafka-7/3`, and the node loop gives this message to the listener. Simple questions about the
+actor sends its answer to `@kafka-7/3`, and the node loop gives this message to the listener. Simple requests about the
 cluster are answered from the metadata that the broker has applied (`metadata_view.py`).
 
 The event loop splits incoming bytes into frames at once. Everything else happens in the turns of the node loop, one
@@ -94,17 +94,17 @@ class KafkaListener:
         self.address = address
         self.native_port = native_port  # where native clients are sent; None: they are refused
         self.view = view
-        self.departed = FailedBrokers(view)
+        self.failed_brokers = FailedBrokers(view)
         self.limits = limits
         self.interceptor: Interceptor | None = None  # None: the cluster does not allow faults
-        self.counted = ListenerCounters()
+        self.counters = ListenerCounters()
         self.pending = False  # whether `step` has something to do
         self.now = 0.0  # the time on the loop's clock at the start of this turn
         # Refused batches for topics that this broker does not know yet.
         self.refused = RefusedBatches[tuple[str, int]]()
         self.scratch = memoryview(bytearray(SCRATCH))  # the read buffer of all connections, used only during a callback
         self.buffered = 0  # bytes of received requests that are not handled yet
-        self.owed = 0  # bytes of responses in memory that clients do not read
+        self.unread_bytes = 0  # bytes of responses in memory that clients do not read
         self.starved: dict[Connection, None] = {}  # connections that wait until fewer bytes are buffered
         self.silent: dict[Connection, None] = {}  # connections that have never sent a request, the oldest first
         self.refusals = RefusalLog(log)
@@ -118,15 +118,19 @@ class KafkaListener:
         self._routes_gone: deque[str] = deque()
         self._requests: deque[Connection] = deque()  # connections whose next request may begin
         self._answers: deque[tuple[RequestContext, object]] = deque()
-        self._said: deque[tuple[RequestContext, str, Message]] = deque()  # messages from requests to actors
-        self._suspect: deque[CheckRecords] = deque()  # records that could not be read and that the broker must check
+        self._to_actors: deque[tuple[RequestContext, str, Message]] = deque()  # messages from requests to actors
+        self._records_to_check: deque[CheckRecords] = (
+            deque()
+        )  # records that could not be read and that the broker must check
         self._watching: dict[RequestContext, _Watch] = {}
         self._replying: dict[Connection, None] = {}
         self._number = 0
-        self._most = limits.max_connections  # the largest number of connections, also limited by the file descriptors
+        self._max_connections = (
+            limits.max_connections
+        )  # the largest number of connections, also limited by the file descriptors
         self._open = False
         self._opening: asyncio.Task[None] | None = None
-        self._lines_left = LINES
+        self._log_lines_left = LINES
         self._emptied = asyncio.Event()
 
     # --- Methods for the node loop ---
@@ -146,9 +150,13 @@ class KafkaListener:
             raise TransportError(sentence) from None
         self.address = f"{host}:{listener.getsockname()[1]}"
         descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-        if descriptors != resource.RLIM_INFINITY and descriptors // 2 < self._most:  # the other half is for logs
-            self._most = descriptors // 2
-            self._log(f"at most {self._most} Kafka clients, since this process may have {descriptors} descriptors")
+        if (
+            descriptors != resource.RLIM_INFINITY and descriptors // 2 < self._max_connections
+        ):  # the other half is for logs
+            self._max_connections = descriptors // 2
+            self._log(
+                f"at most {self._max_connections} Kafka clients, since this process may have {descriptors} descriptors"
+            )
         self._listener = listener
         self._server = await loop.create_server(self._accept, sock=listener, backlog=AT_ONCE, start_serving=False)
 
@@ -156,11 +164,11 @@ class KafkaListener:
         """Send the responses of this turn, and accept clients as soon as the broker serves. Call this after each
         turn.
         """
-        assert self._loop is not None, "it is bound"
+        assert self._loop is not None, "the listener was bound"
         self.now = self._loop.time()
         if self._replying:
             self._flush()
-        self.departed.notice(self.now)
+        self.failed_brokers.notice(self.now)
         if not self._open and self._server is not None and self.view.serving:
             self._open = True
             self._opening = self._loop.create_task(self._let_in(self._server))
@@ -171,7 +179,7 @@ class KafkaListener:
 
     async def _let_in(self, server: asyncio.Server) -> None:
         await server.start_serving()
-        assert self._listener is not None, "it is bound"
+        assert self._listener is not None, "the listener was bound"
         # asyncio uses one number for the backlog and for the accepts in one go, so the backlog is set again here.
         self._listener.listen(PENDING)
 
@@ -179,28 +187,30 @@ class KafkaListener:
         """Do one thing: give the node an input, give a request an answer, or begin a request. Returns a description of
         it.
         """
-        assert self._loop is not None, "it is bound"
+        assert self._loop is not None, "the listener was bound"
         self.now = self._loop.time()
         what = self._step(node, now, wall)
-        self.pending = bool(self._said or self._answers or self._requests or self._routes_gone or self._suspect)
+        self.pending = bool(
+            self._to_actors or self._answers or self._requests or self._routes_gone or self._records_to_check
+        )
         return what
 
     def _step(self, node: Node, now: Millis, wall: Millis) -> str:
         if self._routes_gone:
             node.route_gone(self._routes_gone.popleft(), now, wall)
             return "the end of a connection"
-        if self._suspect:
-            node.tell(BROKER, self._suspect.popleft(), now, wall)
+        if self._records_to_check:
+            node.tell(BROKER, self._records_to_check.popleft(), now, wall)
             return "records that could not be read"
         what = "nothing"
-        if not self._said and self._answers:
+        if not self._to_actors and self._answers:
             context, answer = self._answers.popleft()
             self._resume(context, answer)
             what = context.header.api.name
-        elif not self._said and self._requests:
+        elif not self._to_actors and self._requests:
             what = self._begin(self._requests.popleft())
-        if self._said:
-            context, actor, message = self._said.popleft()
+        if self._to_actors:
+            context, actor, message = self._to_actors.popleft()
             sender = f"{context.route}/{context.number}"
             envelope = Envelope(VERSION, sender, _ANY, actor, _ANY, message)
             node.deliver(envelope, context.route, now, wall)
@@ -231,11 +241,11 @@ class KafkaListener:
         soon.
         """
         if self._loop is not None:
-            self.departed.disconnected(endpoint, self._loop.time())
+            self.failed_brokers.disconnected(endpoint, self._loop.time())
 
     def peer_back(self, endpoint: str) -> None:
         """Note that the connection to another node works again."""
-        self.departed.reconnected(endpoint)
+        self.failed_brokers.reconnected(endpoint)
 
     def answered(self, context: RequestContext, answer: object) -> None:
         """Queue an answer for a waiting request."""
@@ -270,11 +280,11 @@ class KafkaListener:
 
     def opened(self, connection: Connection) -> None:
         """Register a new connection, or close it if there are too many."""
-        assert self._loop is not None, "it is bound"
+        assert self._loop is not None, "the listener was bound"
         self.now = self._loop.time()
-        self.counted.accepted += 1
-        if len(self._connections) >= self._most and not self._makes_room():
-            self._cut(connection, "refused", f"there are {self._most} already, see max.connections")
+        self.counters.accepted += 1
+        if len(self._connections) >= self._max_connections and not self._makes_room():
+            self._cut(connection, "refused", f"there are {self._max_connections} already, see max.connections")
             return
         self._number += 1
         connection.route = f"{self.routes}{self._number}"
@@ -297,7 +307,7 @@ class KafkaListener:
         """Forget a closed connection and its requests."""
         self.starved.pop(connection, None)
         self.silent.pop(connection, None)
-        self.owed -= connection.blocked
+        self.unread_bytes -= connection.blocked
         connection.blocked = 0
         if self._connections.pop(connection.route, None) is None:
             return
@@ -337,21 +347,21 @@ class KafkaListener:
         """Note how many bytes of responses in memory the client of this connection does not read. 0 if it reads
         again.
         """
-        self.owed += size - connection.blocked
+        self.unread_bytes += size - connection.blocked
         connection.blocked = size
 
     @property
     def read_at_once(self) -> int:
         """The number of bytes of records to read before a response begins."""
         most = self.limits.queued_max_response_bytes
-        if self.owed > most:
+        if self.unread_bytes > most:
             return SPARING
-        return AMPLE if self.owed < AMPLE_SHARE * most else READ_AT_ONCE
+        return AMPLE if self.unread_bytes < AMPLE_SHARE * most else READ_AT_ONCE
 
     @property
     def piece(self) -> int:
         """The number of bytes to read from the log at a time while a response is sent."""
-        return SPARING if self.owed > self.limits.queued_max_response_bytes else WRITE_AHEAD
+        return SPARING if self.unread_bytes > self.limits.queued_max_response_bytes else WRITE_AHEAD
 
     def unreadable(self, connection: Connection, records: StoredRecords, why: str) -> None:
         """Close a connection whose response cannot be completed. The client will ask again, and the broker checks the
@@ -359,7 +369,7 @@ class KafkaListener:
         """
         self._cut(connection, "unreadable", why)
         connection.close(abort=True)  # also if the connection was going to close after its last response
-        self._suspect.append(CheckRecords(records.log, records.offset))
+        self._records_to_check.append(CheckRecords(records.log, records.offset))
         self.pending = True
         self._ready()
 
@@ -383,12 +393,12 @@ class KafkaListener:
 
     def said(self, context: RequestContext, actor: str, message: Message) -> None:
         """Queue a message from a request to an actor. One of the next steps delivers it."""
-        self._said.append((context, actor, message))
+        self._to_actors.append((context, actor, message))
         self.pending = True
 
     def watch(self, context: RequestContext, true: Callable[[], bool], timeout_ms: int) -> None:
         """Wake a request when the condition `true` holds for the metadata, or after the timeout."""
-        assert self._loop is not None, "it is bound"
+        assert self._loop is not None, "the listener was bound"
         deadline = self._loop.call_later(timeout_ms / 1000, self._seen, context)
         self._watching[context] = _Watch(true, deadline)
 
@@ -403,11 +413,11 @@ class KafkaListener:
         if not connection.may_begin():
             return "nothing"
         frame = connection.next_frame()
-        self.counted.requests += 1
+        self.counters.requests += 1
         self._number += 1
         if self.interceptor is None and (short := short_produce(self, connection.route, self._number, frame)):
             connection.exchanges.append(short)
-            self._said.append((short, BROKER, short.message))
+            self._to_actors.append((short, BROKER, short.message))
             if self.starved:
                 self._unstarve()
             connection.more()
@@ -442,7 +452,7 @@ class KafkaListener:
         if connection is None or context.done:
             return  # the connection is closed or the request has ended
         try:
-            response = context.go_on(answer)
+            response = context.resume(answer)
         except Unfinished:
             return
         except Rejected as rejected:
@@ -459,8 +469,8 @@ class KafkaListener:
         while connection.exchanges and connection.exchanges[0].done:
             context = connection.exchanges.popleft()
             if context.parts:
-                self.counted.responses += 1
-                self.counted.bytes_out += sum(map(len, context.parts))
+                self.counters.responses += 1
+                self.counters.bytes_out += sum(map(len, context.parts))
                 connection.send(context.parts)
         connection.more()
 
@@ -468,12 +478,12 @@ class KafkaListener:
         """Close a connection, and count and log the reason."""
         if connection.closing:
             return
-        setattr(self.counted, count, getattr(self.counted, count) + 1)
-        self._lines_left -= 1
-        if self._lines_left > 0:
+        setattr(self.counters, count, getattr(self.counters, count) + 1)
+        self._log_lines_left -= 1
+        if self._log_lines_left > 0:
             self._log(f"a Kafka client's connection was closed ({count}): {why}")
-        elif self._lines_left == 0:
-            self._log(f"more connections of Kafka clients are being closed; so far: {self.counted}")
+        elif self._log_lines_left == 0:
+            self._log(f"more connections of Kafka clients are being closed; so far: {self.counters}")
         connection.close(abort=count in ("over_budget", "refused", "stuck", "unreadable"))
 
     def replies(self, connection: Connection) -> None:
@@ -494,10 +504,10 @@ class KafkaListener:
             connection.resume()
 
     def _sweep(self) -> None:
-        assert self._loop is not None, "it is bound"
+        assert self._loop is not None, "the listener was bound"
         self.now = self._loop.time()
         self._sweeping = self._loop.call_later(self.limits.sweep_ms / 1000, self._sweep)
-        self._lines_left = LINES
+        self._log_lines_left = LINES
         self.refusals.reset()
         self.close_overdue(self.now)
 

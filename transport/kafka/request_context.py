@@ -68,8 +68,8 @@ class ForwardingCallbacks:
         ticket = _ticket(token)
         ticket.tell(CommandOutcome(ticket.number, starts=starts))
 
-    def described(self, token: object, picture: Described) -> None:
-        self.answered(token, picture)
+    def described(self, token: object, description: Described) -> None:
+        self.answered(token, description)
 
     def answered(self, token: object, answer: Message) -> None:
         ticket = _ticket(token)
@@ -84,7 +84,7 @@ class ForwardingCallbacks:
 
 
 def _ticket(token: object) -> Ticket:
-    assert isinstance(token, Ticket), "the gateway hears of exchanges only"
+    assert isinstance(token, Ticket), "each token at the gateway is the ticket of a request"
     return token
 
 
@@ -150,7 +150,7 @@ class RequestContext:
     async def answer(self, kind: type[M]) -> M:
         """Await the next answer."""
         found = await _ANSWER
-        assert isinstance(found, kind), f"{self.header.api.name} expected {kind.__name__}, was told {found!r}"
+        assert isinstance(found, kind), f"{self.header.api.name} expected {kind.__name__}, found {found!r}"
         return found
 
     async def ask(self, actor: str, message: Message, kind: type[M]) -> M:
@@ -177,7 +177,7 @@ class RequestContext:
         outcomes: dict[int, CommandOutcome] = {}
         while len(outcomes) < len(make):
             found = await _ANSWER
-            assert isinstance(found, CommandOutcome), f"{self.header.api.name} expected an outcome, was told {found!r}"
+            assert isinstance(found, CommandOutcome), f"{self.header.api.name} expected an outcome, found {found!r}"
             outcomes[found.number] = found
         return [outcomes[number] for number in range(len(make))]
 
@@ -191,11 +191,11 @@ class RequestContext:
         await _ANSWER
         return true()
 
-    def go_on(self, answer: object) -> list[Records]:
+    def resume(self, answer: object) -> list[Records]:
         """Continue the coroutine with an answer, or with None at the start. Returns the encoded response. Raises
         Unfinished if the coroutine awaits another answer.
         """
-        assert self.coroutine is not None, "it has begun"
+        assert self.coroutine is not None, "the handler of the request was started"
         try:
             self.coroutine.send(answer)
         except StopIteration as finished:

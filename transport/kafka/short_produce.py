@@ -47,8 +47,8 @@ class ShortProduce(RequestContext):
     message: Produce
     name: bytes  # of the topic, encoded with its length
 
-    def go_on(self, answer: object) -> list[Records]:
-        assert isinstance(answer, Produced), f"Produce expected Produced, was told {answer!r}"
+    def resume(self, answer: object) -> list[Records]:
+        assert isinstance(answer, Produced), f"Produce expected Produced, found {answer!r}"
         [batch] = answer.batches
         if batch.error:
             request = read_request(*read_header(self.frame))

@@ -63,14 +63,14 @@ class Schema(msgspec.Struct, gc=False):
 class Reader:
     """Reads a message in the old encoding. Reading stops at `end`."""
 
-    __slots__ = ("_left", "data", "end", "position")
+    __slots__ = ("_elements_left", "data", "end", "position")
 
     def __init__(self, data: memoryview, position: int = 0) -> None:
         self.data = data
         self.position = position
         self.end = len(data)
         # the number of elements that may still follow; shared with the readers of tagged fields
-        self._left = [MAX_ELEMENTS]
+        self._elements_left = [MAX_ELEMENTS]
 
     # --- Fixed sizes ---
 
@@ -196,8 +196,8 @@ class Reader:
         return count
 
     def _count(self, elements: int) -> None:
-        self._left[0] -= elements
-        if self._left[0] < 0:
+        self._elements_left[0] -= elements
+        if self._elements_left[0] < 0:
             raise Malformed(f"a message has at most {MAX_ELEMENTS} elements")
 
     # --- The end of a structure ---
@@ -256,7 +256,7 @@ class CompactReader(Reader):
         position = self._take(size)
         part = CompactReader(self.data, position)
         part.end = position + size
-        part._left = self._left
+        part._elements_left = self._elements_left
         return part
 
 

@@ -31,7 +31,7 @@ class FailureDetector:
         self._loop = loop
         self._context = context
         self._disconnected = disconnected
-        self._back = back
+        self._reconnected = back
         self._probes: set[asyncio.Task[None]] = set()
 
     def watch(self, peer: Peer) -> None:
@@ -61,7 +61,7 @@ class FailureDetector:
             peer.connected = event.event == zmq.EVENT_HANDSHAKE_SUCCEEDED
             if peer.connected and peer.dropped:
                 peer.dropped = False
-                self._back(peer.endpoint)
+                self._reconnected(peer.endpoint)
             elif not peer.connected:
                 peer.dropped = True
             if not peer.connected and not peer.probing:

@@ -31,13 +31,13 @@ class Peer:
         self.socket = socket
         self.inbox = Inbox(socket, counters, labelled=False)
         self.monitor: SocketMonitor | None = None  # None: the peer is not watched
-        self.kept = False  # the peer is watched, so its connection is never closed for being idle
+        self.watched = False  # the peer is watched, so its connection is never closed for being idle
         self.connected = False  # as the monitor reported last
         self.dropped = False  # the connection has dropped and is not back yet
         self.probing = False  # the failure detector is finding out whether the peer is dead
         self.used = now
         self._counters = counters
-        self._lent = UnreleasedBytes()
+        self._unreleased = UnreleasedBytes()
         # The messages that wait until the socket is connected or has room: since when, frames, bytes.
         self.waiting: deque[tuple[float, Sequence[Buffer], int]] = deque()
         self._waiting_bytes = 0
@@ -47,7 +47,7 @@ class Peer:
         and count it.
         """
         self.used = now
-        if self._waiting_bytes + size + self._lent.bytes > PEER_BYTES:
+        if self._waiting_bytes + size + self._unreleased.bytes > PEER_BYTES:
             self._counters.over_budget += 1
         elif self.waiting or not self._push(frames):
             self.waiting.append((now, frames, size))
@@ -68,11 +68,11 @@ class Peer:
         """Close the connection, and drop the waiting messages."""
         self._counters.cut_off += len(self.waiting)
         self.waiting.clear()
-        assert self.monitor is None, "unwatch it first"
+        assert self.monitor is None, "the monitor is closed before its socket"
         self.socket.close(linger_ms)
 
     def _push(self, frames: Sequence[Buffer]) -> bool:
-        taken = send_frames(self.socket, frames, self._lent)
+        taken = send_frames(self.socket, frames, self._unreleased)
         if taken is False:
             return False
         if taken:

@@ -22,12 +22,12 @@ from .socket_monitor import SocketMonitor
 
 
 class _Route:
-    __slots__ = ("descriptor", "lent", "origin")
+    __slots__ = ("descriptor", "origin", "unreleased")
 
     def __init__(self, origin: str, descriptor: int) -> None:
         self.origin = origin
         self.descriptor = descriptor
-        self.lent = UnreleasedBytes()
+        self.unreleased = UnreleasedBytes()
 
 
 class Routes:
@@ -63,7 +63,7 @@ class Routes:
         if route is None:
             self._counters.unroutable += 1
             return False
-        if size + route.lent.bytes > PEER_BYTES:
+        if size + route.unreleased.bytes > PEER_BYTES:
             self._counters.over_budget += 1
             return True
         try:
@@ -77,7 +77,7 @@ class Routes:
             self._counters.unroutable += 1
             self._forget(routing_id)
             return False
-        send_frames(self.socket, frames, route.lent, begun=True)
+        send_frames(self.socket, frames, route.unreleased, begun=True)
         self._counters.sent += 1
         return True
 

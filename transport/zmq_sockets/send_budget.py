@@ -119,7 +119,7 @@ def send_frames(
                 send_frame(socket, frame, flags)
             else:
                 tracker = send_frame(socket, frame, flags, False, True)
-                assert tracker is not None, "asked for a tracker"
+                assert tracker is not None, "a frame that was made with track=True has a tracker"
                 lent.add(tracker, len(frame))
         except zmq.Again:
             if index == 0 and not begun:

@@ -184,7 +184,7 @@ class Sockets:
         """Keep a connection to a peer, and notify the listener when the peer has died. A second call does nothing."""
         line = self._line_to(endpoint)
         if line is not None and line.peer is not None:
-            line.peer.kept = True
+            line.peer.watched = True
             with suppress(zmq.ZMQError):  # too many sockets: the peer's death is then detected by its session timeout
                 self._watcher.watch(line.peer)
 
@@ -192,7 +192,7 @@ class Sockets:
         """Stop watching a peer. Its connection may be closed when it is idle."""
         line = self._peers.get(endpoint)
         if line is not None and line.peer is not None:
-            line.peer.kept = False
+            line.peer.watched = False
             if not self._watch_all:
                 self._watcher.unwatch(line.peer)
 
@@ -248,7 +248,7 @@ class Sockets:
         assert label is not None, "only a DEALER's messages have no label"
         if line is self._subscriber:
             return self._broadcast(label.bytes, envelope)
-        assert self._routes is not None, "a ROUTER's message"
+        assert self._routes is not None, "a message from a ROUTER has routes"
         self.counters.received += 1
         return (envelope, self._routes.origin(label))
 
@@ -421,7 +421,7 @@ class Sockets:
         now = self._loop.time()
         for line in list(self._peers.values()):
             peer = line.peer
-            if peer is not None and not peer.kept and not peer.waiting and now - peer.used > IDLE_SECONDS:
+            if peer is not None and not peer.watched and not peer.waiting and now - peer.used > IDLE_SECONDS:
                 self._forget(line, 0)
 
     def _read_routes(self, routes: Routes) -> None:

@@ -38,11 +38,11 @@ class PatternMatcher:
 
     def __init__(self, names: Collection[str]) -> None:
         self._names = names
-        self._verdicts: dict[str, dict[str, bool]] = {}  # by expression and name, from the last finished search
+        self._matches: dict[str, dict[str, bool]] = {}  # by expression and name, from the last finished search
         self._current: set[str] = set()  # the expressions whose last search began after the last change of names
         self._searches: dict[str, Iterator[int]] = {}  # the unfinished ones; the first continues next
         self._steps_left = TURN_STEPS
-        self._room = SPARE_RESULTS
+        self._spare_results = SPARE_RESULTS
         self._asked: set[str] = set()  # in this turn, perhaps for a member that is not stored yet
 
     @property
@@ -60,11 +60,11 @@ class PatternMatcher:
         if pattern not in self._current and pattern not in self._searches:
             self._current.add(pattern)
             self._run(pattern, self._search(pattern))
-        return pattern in self._verdicts
+        return pattern in self._matches
 
     def matching(self, pattern: str) -> list[str]:
         """Return the result, after `search` has said that there is one. An invalid expression matches nothing."""
-        return [name for name, matches in self._verdicts[pattern].items() if matches]
+        return [name for name, matches in self._matches[pattern].items() if matches]
 
     def resume(self) -> set[str]:
         """Continue the searches in rotation, so that none waits for a long one. Return the finished expressions."""
@@ -78,12 +78,12 @@ class PatternMatcher:
     def end_turn(self, used: Iterable[str]) -> None:
         """Allow the steps of the next turn. If many expressions have piled up, keep only those in `used`."""
         self._steps_left = TURN_STEPS
-        if len(self._verdicts) + len(self._searches) > self._room:
+        if len(self._matches) + len(self._searches) > self._spare_results:
             kept = self._asked.union(used)
-            self._verdicts = {pattern: found for pattern, found in self._verdicts.items() if pattern in kept}
+            self._matches = {pattern: found for pattern, found in self._matches.items() if pattern in kept}
             self._searches = {pattern: search for pattern, search in self._searches.items() if pattern in kept}
             self._current &= kept
-            self._room = 2 * len(kept) + SPARE_RESULTS
+            self._spare_results = 2 * len(kept) + SPARE_RESULTS
         self._asked.clear()
 
     def _run(self, pattern: str, search: Iterator[int]) -> None:
@@ -96,7 +96,7 @@ class PatternMatcher:
 
     def _search(self, pattern: str) -> Iterator[int]:
         """Match the names that the last search did not have. Yields the steps of each piece of the work."""
-        known, compiled = self._verdicts.get(pattern, {}), _compiled(pattern)
+        known, compiled = self._matches.get(pattern, {}), _compiled(pattern)
         verdicts = {name: known.get(name, False) for name in self._names if name not in INTERNAL_TOPICS}
         new = [name for name in verdicts if name not in known]
         yield len(pattern) + len(compiled) + len(verdicts) // 4
@@ -104,7 +104,7 @@ class PatternMatcher:
             for start in range(0, len(new), NAMES_AT_ONCE):
                 found = yield from compiled.select(new[start : start + NAMES_AT_ONCE])
                 verdicts.update(dict.fromkeys(found, True))
-        self._verdicts[pattern] = verdicts
+        self._matches[pattern] = verdicts
 
 
 @lru_cache(32)

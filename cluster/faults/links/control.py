@@ -31,7 +31,7 @@ class LinkControl:
                 f"the links between the nodes of the cluster in {formatted.directory} are direct: start it with "
                 '`links = "proxied"` in [cluster] to cut or slow them.'
             )
-        self._place = host_and_port(formatted.links.control)
+        self._address = host_and_port(formatted.links.control)
         self._nodes = [node.id for node in formatted.config.nodes]
 
     def isolate(self, node: int) -> None:
@@ -66,13 +66,13 @@ class LinkControl:
 
     def _order(self, order: Order) -> ProxyReply:
         try:
-            with socket.create_connection(self._place, TIMEOUT) as connection:
+            with socket.create_connection(self._address, TIMEOUT) as connection:
                 connection.sendall(msgspec.json.encode(order) + b"\n")
                 with connection.makefile("rb") as answers:
                     line = answers.readline()
         except OSError as error:
             raise ClusterRefused(
-                f"the proxy of the links does not answer at {self._place[0]}:{self._place[1]} "
+                f"the proxy of the links does not answer at {self._address[0]}:{self._address[1]} "
                 f"({error.strerror or 'timed out'}): `barnabas restart` of any node starts it again."
             ) from None
         answer = msgspec.json.decode(line, type=ProxyReply) if line else ProxyReply("the proxy of the links has ended")

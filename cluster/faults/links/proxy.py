@@ -234,15 +234,15 @@ class _Target:
         self.gates: list[_Gate] = []
         self.listens = False
         self._proxy = proxy
-        self._knocking = False
+        self._probing = False
 
     def suspect(self) -> None:
         """After a broken or refused connection to the target, close its gates until it accepts connections again."""
         self.listens = False
         for gate in self.gates:
             gate.changed()
-        if not self._knocking:
-            self._knocking = True
+        if not self._probing:
+            self._probing = True
             self._proxy.begin(self._knock())
 
     async def _knock(self) -> None:
@@ -251,7 +251,7 @@ class _Target:
         while await self._refuses():
             await asyncio.sleep(pause)
             pause = min(pause * KNOCK_GROWTH, MOST_BETWEEN_KNOCKS)
-        self._knocking = False
+        self._probing = False
         self.listens = True
         for gate in self.gates:
             gate.changed()
@@ -276,7 +276,7 @@ class Proxy:
         self.log = log
         self._tasks: set[asyncio.Task[None]] = set()
         random = Random()
-        self._ways = {
+        self._behaviours = {
             (source.id, target.id): LinkBehaviour(source.id, target.id, random) for source, target in pairs(config)
         }
         self._targets: dict[Endpoint, _Target] = {}
@@ -290,7 +290,7 @@ class Proxy:
     def _add(self, source: int, target: NodeConfig, endpoint: Endpoint, address: str) -> None:
         behind = self._targets.setdefault(endpoint, _Target(self, endpoint))
         host, _, port = address.removeprefix("tcp://").rpartition(":")
-        out, back = self._ways[source, target.id], self._ways[target.id, source]
+        out, back = self._behaviours[source, target.id], self._behaviours[target.id, source]
         gate = _Gate(self, Endpoint(host, int(port)), behind, out, back)
         behind.gates.append(gate)
         self._gates.append(gate)
@@ -323,11 +323,11 @@ class Proxy:
     def obey(self, order: Order) -> ProxyReply:
         """Execute a command. The change is in force on return."""
         if not isinstance(order, Show):
-            unknown = [way for way in order.ways if way not in self._ways]
+            unknown = [way for way in order.ways if way not in self._behaviours]
             if unknown:
                 source, target = unknown[0]
                 return ProxyReply(f"there is no way from node {source} to node {target} in this cluster")
-            for way in map(self._ways.__getitem__, order.ways):
+            for way in map(self._behaviours.__getitem__, order.ways):
                 if isinstance(order, ChangeLink):
                     way.change(order)
                 elif isinstance(order, Heal):
@@ -339,4 +339,4 @@ class Proxy:
                     if isinstance(order, ResetConnections):
                         gate.reset()
                     gate.changed()
-        return ProxyReply(ways=[way.show() for way in self._ways.values()])
+        return ProxyReply(ways=[way.show() for way in self._behaviours.values()])

@@ -86,7 +86,7 @@ class ByteRelay:
     def __init__(self, loop: asyncio.AbstractEventLoop, way: LinkBehaviour) -> None:
         self.finished = False  # the sink was closed, because the source had ended
         self._loop = loop
-        self._way = way
+        self._behaviour = way
         self._source: asyncio.Transport | None = None
         self._sink: asyncio.Transport | None = None  # None: not connected yet
         self._queue: deque[_Piece] = deque()
@@ -95,7 +95,7 @@ class ByteRelay:
         self._lost = False  # the sink has closed, so new bytes are dropped
         self._blocked = False  # the sink's buffer is full
         self._stopped = False  # reading from the source is paused
-        self._alarm: asyncio.TimerHandle | None = None
+        self._timer: asyncio.TimerHandle | None = None
         way.pumps.add(self)
 
     def connect(self, *, source: asyncio.Transport | None = None, sink: asyncio.Transport | None = None) -> None:
@@ -106,7 +106,7 @@ class ByteRelay:
 
     def feed(self, data: bytes) -> None:
         """Pass on bytes from the source, or keep them in the queue."""
-        way = self._way
+        way = self._behaviour
         if self._lost:
             return
         if way.clear and not self._queue and self._sink is not None:
@@ -137,28 +137,28 @@ class ByteRelay:
 
     def close(self) -> None:
         """Both connections have ended: cancel the timer, and leave the link."""
-        self._way.pumps.discard(self)
-        if self._alarm is not None:
-            self._alarm.cancel()
+        self._behaviour.pumps.discard(self)
+        if self._timer is not None:
+            self._timer.cancel()
 
     def run(self) -> None:
         """Write the bytes that may pass now, and set a timer for the next ones."""
-        if self._alarm is not None:
-            self._alarm.cancel()
-            self._alarm = None
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
         sink = self._sink
         if sink is not None and not self._lost:
             wait = self._pass_on(sink)
             if wait is not None:
-                self._alarm = self._loop.call_at(wait, self.run)
-            elif self._ended and not self._queue and not self._way.state.held:
+                self._timer = self._loop.call_at(wait, self.run)
+            elif self._ended and not self._queue and not self._behaviour.state.held:
                 self.finished = True
                 sink.close()  # it closes after writing its buffer
         self._read_or_not()
 
     def _pass_on(self, sink: asyncio.Transport) -> float | None:
         """Write bytes until some must wait. Return when these may pass, or None if that does not depend on the time."""
-        way, now = self._way, self._loop.time()
+        way, now = self._behaviour, self._loop.time()
         state = way.state
         while self._queue and not self._blocked and not state.held:
             piece = self._queue[0]
@@ -182,7 +182,7 @@ class ByteRelay:
         return None
 
     def _read_or_not(self) -> None:
-        most = MOST_HELD if self._sink is None or self._way.state.held else MOST_WAITING
+        most = MOST_HELD if self._sink is None or self._behaviour.state.held else MOST_WAITING
         stop = (self._blocked or self._size >= most) and not self._lost
         if self._source is None or self._source.is_closing() or stop == self._stopped:
             return

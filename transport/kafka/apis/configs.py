@@ -51,7 +51,7 @@ TYPES = {"boolean": 1, "string": 2, "int": 3, "short": 4, "long": 5, "double": 6
 OPERATIONS: tuple[ConfigOperation, ...] = ("set", "delete", "append", "subtract")
 TYPES_FROM = 3  # the first version of DescribeConfigs that returns types and documentation
 
-DOOR = {  # the settings of the listener: name -> type and documentation
+LISTENER_CONFIGS = {  # the settings of the listener: name -> type and documentation
     "auto.create.topics.enable": (
         "boolean",
         "Whether the cluster creates a topic when a Kafka client asks for its metadata.",
@@ -90,14 +90,16 @@ def _described(
         return result
     keys = wanted.configuration_keys or None  # an empty list asks for all, too
     asked = DescribeConfigs(context.number, [ConfigResource(kind, wanted.resource_name, keys)])
-    [picture] = describe(context.view.image, asked).resources
-    if picture.error is not ErrorCode.NONE:
-        result.error_code, result.error_message = picture.error, picture.reason
+    [description] = describe(context.view.image, asked).resources
+    if description.error is not ErrorCode.NONE:
+        result.error_code, result.error_message = description.error, description.reason
         return result
-    entries = list(picture.entries)
+    entries = list(description.entries)
     if kind == "broker" and wanted.resource_name:
         entries += [
-            entry for entry in _of_door(context, int(wanted.resource_name)) if keys is None or entry.name in keys
+            entry
+            for entry in _listener_configs(context, int(wanted.resource_name))
+            if keys is None or entry.name in keys
         ]
     elif kind == "broker":  # the resource of all brokers has only what was set on it
         entries = [entry for entry in entries if entry.source == ConfigSource.CLUSTER]
@@ -105,10 +107,10 @@ def _described(
     return result
 
 
-def _of_door(context: RequestContext, broker: int) -> list[ConfigEntry]:
+def _listener_configs(context: RequestContext, broker: int) -> list[ConfigEntry]:
     """Return the listener's settings from the cluster file, and the advertised addresses of a broker."""
     entries = []
-    for name, (kind, doc) in DOOR.items():
+    for name, (kind, doc) in LISTENER_CONFIGS.items():
         field = name.replace(".", "_")
         value, default = _text(getattr(context.listener.limits, field)), _text(getattr(_DEFAULTS, field))
         entries.append(_fact(name, value, default, kind, doc))
@@ -197,7 +199,9 @@ class _Altered:
             return (ErrorCode.INVALID_TOPIC_EXCEPTION if self.name else ErrorCode.INVALID_REQUEST), problem
         if self.impossible:
             return ErrorCode.INVALID_REQUEST, "A config is set to a value, or deleted, appended to or subtracted from."
-        fixed = next((change.name for change in self.changes if change.name in DOOR and self.kind == 4), None)
+        fixed = next(
+            (change.name for change in self.changes if change.name in LISTENER_CONFIGS and self.kind == 4), None
+        )
         if fixed is not None:
             return (
                 ErrorCode.INVALID_REQUEST,

@@ -104,18 +104,18 @@ async def consumer_group_describe(
 def _group(name: str, found: GroupDescribed, view: MetadataView) -> described.DescribedGroup:
     if not name:
         return described.DescribedGroup(ErrorCode.INVALID_GROUP_ID, "A consumer group needs a name.", name)
-    picture = found.picture
-    if picture is None or picture.kind != CONSUMER:
+    description = found.description
+    if description is None or description.kind != CONSUMER:
         error = found.error if found.error is not ErrorCode.NONE else ErrorCode.GROUP_ID_NOT_FOUND
         reason = found.reason or f"Group {name} is not a consumer group."
         return described.DescribedGroup(error, reason, name)
     return described.DescribedGroup(
         group_id=name,
-        group_state=picture.state,
-        group_epoch=picture.epoch,
-        assignment_epoch=picture.assignment_epoch,
-        assignor_name=picture.protocol,
-        members=[_member(member, view) for member in picture.members],
+        group_state=description.state,
+        group_epoch=description.epoch,
+        assignment_epoch=description.assignment_epoch,
+        assignor_name=description.protocol,
+        members=[_member(member, view) for member in description.members],
     )
 
 

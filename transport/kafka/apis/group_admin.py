@@ -53,15 +53,15 @@ async def is_missing(group: str, context: RequestContext) -> bool:
 
 
 def _group(name: str, found: GroupDescribed, version: int) -> DescribedGroup:
-    picture = found.picture
-    missing = found.error is ErrorCode.GROUP_ID_NOT_FOUND or (picture is not None and picture.kind != CLASSIC)
+    description = found.description
+    missing = found.error is ErrorCode.GROUP_ID_NOT_FOUND or (description is not None and description.kind != CLASSIC)
     if missing:
         error = ErrorCode.GROUP_ID_NOT_FOUND if version >= NOT_FOUND_FROM else ErrorCode.NONE
         reason = found.reason or f"Group {name} is not a classic group."
         return DescribedGroup(error, reason if error is not ErrorCode.NONE else None, name, "Dead")
-    if picture is None:
+    if description is None:
         return DescribedGroup(found.error, found.reason or None, name)
-    stable = picture.state == STABLE  # during a rebalance, Kafka shows no protocol and no data of the members
+    stable = description.state == STABLE  # during a rebalance, Kafka shows no protocol and no data of the members
     members = [
         DescribedGroupMember(
             member.member,
@@ -71,10 +71,10 @@ def _group(name: str, found: GroupDescribed, version: int) -> DescribedGroup:
             member.metadata if stable else b"",
             member.assignment if stable else b"",
         )
-        for member in picture.members
+        for member in description.members
     ]
-    protocol = picture.protocol if stable else ""
-    return DescribedGroup(ErrorCode.NONE, None, name, picture.state, picture.protocol_type, protocol, members)
+    protocol = description.protocol if stable else ""
+    return DescribedGroup(ErrorCode.NONE, None, name, description.state, description.protocol_type, protocol, members)
 
 
 async def list_groups(request: ListGroupsRequest, context: RequestContext) -> ListGroupsResponse:

@@ -74,7 +74,7 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
         named = [_found(view, wanted) for wanted in request.topics]
         await _settled([topic for topic in named if topic is not None], context)
         topics = [_topic(context, wanted, refusals) for wanted in request.topics]
-    places = context.listener.departed.listed(context.listener.now)
+    places = context.listener.failed_brokers.listed(context.listener.now)
     response = MetadataResponse(
         brokers=[MetadataResponseBroker(*place) for place in places],
         cluster_id=view.cluster_id,
@@ -108,14 +108,14 @@ async def describe_cluster(request: DescribeClusterRequest, context: RequestCont
 async def _settled(topics: Iterable[TopicState], context: RequestContext) -> None:
     """Wait while one of these topics has a leader that may have failed."""
     listener = context.listener
-    doubted = listener.departed.doubted(listener.now)
+    doubted = listener.failed_brokers.doubted(listener.now)
     if doubted and any(state.leader in doubted for topic in topics for state in context.view.partitions(topic)):
-        await context.until(lambda: doubted.isdisjoint(listener.departed.doubted(listener.now)), DOUBT_MS)
+        await context.until(lambda: doubted.isdisjoint(listener.failed_brokers.doubted(listener.now)), DOUBT_MS)
 
 
 async def _create_missing(request: MetadataRequest, context: RequestContext) -> dict[str, ErrorCode]:
     """Create the missing topics if that is allowed. Returns an error for each topic name that still does not exist."""
-    assert request.topics is not None, "topics are named"
+    assert request.topics is not None, "the request names its topics"
     names = dict.fromkeys(topic.name or "" for topic in request.topics if topic.topic_id == NO_UUID)
     missing = [name for name in names if context.view.topic(name) is None]
     refusals = {

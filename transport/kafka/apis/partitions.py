@@ -139,7 +139,7 @@ def _ask(of: str, wanted: partial[ElectLeaders] | partial[Reassign], timeout_ms:
 
 
 def _outcomes(outcome: CommandOutcome) -> Outcomes:
-    assert isinstance(outcome.answer, PartitionsDone), "such requests are answered so"
+    assert isinstance(outcome.answer, PartitionsDone), "a request about partitions is answered with PartitionsDone"
     return {(each.topic, each.index): (each.error, each.reason or None) for each in outcome.answer.outcomes}
 
 

@@ -55,7 +55,7 @@ async def produce(request: ProduceRequest, context: RequestContext) -> ProduceRe
             if refusal is not ErrorCode.NONE:
                 answers[place] = ProducedBatch(partition, refusal)
                 continue
-            assert data.records is not None, "that would be refused"
+            assert data.records is not None, "a partition without records was refused before"
             if known is None or data.index >= known.partitions:
                 answers[place] = ProducedBatch(partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
                 refused.refused(place, data.records, now)

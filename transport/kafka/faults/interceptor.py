@@ -89,7 +89,7 @@ class Interceptor:
 
     async def _refuse(self, rule: FaultRule, run: Handler, request: Schema, context: RequestContext) -> Schema | None:
         rest, errors = split(request, context.header, rule, self._topic_name)
-        assert errors is not None, "the fault has matched"
+        assert errors is not None, "a fault that matched has error codes"
         if rule.when == "handled":
             rest = request
         elif isinstance(request, ProduceRequest):
