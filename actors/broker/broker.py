@@ -248,7 +248,7 @@ class Broker(Actor):
     # --- State for other parts of the node ---
 
     image: Final[MetadataImage] = forwarded("metadata.image")  # the committed metadata as this broker has applied it
-    replicas: Final[dict[Partition, Replica]] = forwarded("logs.open")
+    replicas: Final[dict[Partition, Replica]] = forwarded("replica_manager.open")
     # The metadata offset of this process's registration; -1 before it.
     broker_epoch: Final[int] = forwarded("lifecycle.broker_epoch")
 

@@ -253,8 +253,8 @@ def test_the_broker_in_charge_of_a_group_is_the_leader_of_its_partition() -> Non
     offsets = TopicId("_" * 21 + "Q")
     logs = [PartitionDescription(index, [1, 2, 3], [1, 2, 3], [], 1 + index % 3, 0, 0) for index in range(12)]
     taken = picture(21)
-    topics = [*taken.picture.topics, TopicDescription(offsets, "__consumer_offsets", {}, logs, internal=True)]
-    made = room(ClusterDescribed(Millis(1), msgspec.structs.replace(taken.picture, topics=topics)))
+    topics = [*taken.description.topics, TopicDescription(offsets, "__consumer_offsets", {}, logs, internal=True)]
+    made = room(ClusterDescribed(Millis(1), msgspec.structs.replace(taken.description, topics=topics)))
     assert made.coordinator("billing") == 1 + partition_of("billing", 12) % 3
     assert [view.topic for view in made.by_health][:2] == ["orders", "orders"], "internal topics come last"
     assert room().coordinator("billing") == -1

@@ -27,10 +27,10 @@ def leader_has_missed_the_change(monkeypatch):
         cluster.until(lambda left=left: len(cluster.isr(leader)) == left)
     broker = cluster.broker(leader)
     with monkeypatch.context() as no_proposals:
-        no_proposals.setattr(broker.in_sync, "propose", lambda ctx: None)
-        no_proposals.setattr(broker.proposals, "poll", lambda *_: None)
+        no_proposals.setattr(broker.isr_maintenance, "propose", lambda ctx: None)
+        no_proposals.setattr(broker.isr_proposals, "poll", lambda *_: None)
         cluster.world.start(second)
-        cluster.until(lambda: bool(broker.proposals.waiting))
+        cluster.until(lambda: bool(broker.isr_proposals.waiting))
         handle = broker.on_message
 
         def without_metadata(sender, message, ctx):

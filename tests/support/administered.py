@@ -24,7 +24,7 @@ from barnabas.actors.messages.admin import AdminRequest
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerFenced, BrokerRegistered, BrokerUnfenced, ClusterDefaults
 from barnabas.actors.metadata.state import PartitionState
-from barnabas.tests.support.recording import Recording
+from support.recording import Recording
 
 CLIENT = Incarnation(5)
 

@@ -18,7 +18,7 @@ from barnabas.actors.messages import (
     SyncGroup,
 )
 from barnabas.actors.messages.classic_groups import JoinProtocol, LeavingMember, MemberLeft, SyncAssignment
-from barnabas.tests.support.group_scene import Scene
+from support.group_scene import Scene
 
 RANGE = JoinProtocol("range", b"range of it")
 STICKY = JoinProtocol("sticky", b"sticky of it")

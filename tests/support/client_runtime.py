@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable
 
 from barnabas.actors.kernel import Actor, Message
-from barnabas.tests.support.client_world import ClientWorld
+from support.client_world import ClientWorld
 
 
 class WorldRuntime:

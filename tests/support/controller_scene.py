@@ -16,7 +16,7 @@ from barnabas.actors.messages import (
     Registered,
 )
 from barnabas.actors.metadata.image import MetadataImage
-from barnabas.tests.support.recording import OneVoter, Recording
+from support.recording import OneVoter, Recording
 
 ASKER = Address("@7/broker")
 

@@ -45,7 +45,7 @@ from barnabas.actors.messages.groups import GroupReply, GroupRequest, TopicParti
 from barnabas.actors.messages.offsets import NewOffset
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.storage.records.batch import iter_headers, patch
-from barnabas.tests.support.recording import Recording
+from support.recording import Recording
 
 R = TypeVar("R", bound=GroupReply)
 M = TypeVar("M", bound=Message)

@@ -50,9 +50,9 @@ from barnabas.actors.messages import (
 from barnabas.actors.messages.classic_groups import JoinProtocol
 from barnabas.actors.messages.groups import COORDINATORS_GRACE, GroupReply, Plan, PlanShare, TopicPartitions
 from barnabas.actors.messages.offsets import NewOffset
-from barnabas.tests.support.classic_scene import Classic
-from barnabas.tests.support.group_scene import HOME, ORDERS, PENS, Member, Scene
-from barnabas.tests.support.scripts import BadScript, obey
+from support.classic_scene import Classic
+from support.group_scene import HOME, ORDERS, PENS, Member, Scene
+from support.scripts import BadScript, obey
 
 SCRIPTS = Path(__file__).parents[1] / "scripts" / "groups"
 

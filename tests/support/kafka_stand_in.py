@@ -24,13 +24,13 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log, LogSettings
-from barnabas.tests.support.kafka_client import KafkaClient, batch
-from barnabas.tests.support.shells import Mailbox, Running, start
 from barnabas.transport.kafka.limits import MIB, Limits
 from barnabas.transport.kafka.listener import KafkaListener
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import MetadataView, uuid_of
 from barnabas.transport.node_loop import Ending
+from support.kafka_client import KafkaClient, batch
+from support.shells import Mailbox, Running, start
 
 TOPIC = TopicId("AAAAAAAAAAAAAAAAAAAAAw")
 
@@ -113,7 +113,7 @@ class Opened:
 
     def counts(self, name: str, least: int = 1) -> bool:
         """Wait until this number of connections is counted. Return whether that happened."""
-        return soon(lambda: getattr(self.listener.counted, name) >= least)
+        return soon(lambda: getattr(self.listener.counters, name) >= least)
 
 
 def soon(true: Callable[[], bool], seconds: float = 15.0) -> bool:

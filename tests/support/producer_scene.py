@@ -11,8 +11,8 @@ from barnabas.actors.messages import (
     Produced,
 )
 from barnabas.storage.records.batch import Record
-from barnabas.tests.support.client_world import ClientWorld
-from barnabas.tests.support.producer_outcomes import Outcomes
+from support.client_world import ClientWorld
+from support.producer_outcomes import Outcomes
 
 
 def ready(partitions: int = 1, **options: int) -> tuple[ClientWorld, Outcomes, ProducerActor]:

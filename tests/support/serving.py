@@ -6,8 +6,8 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Context, Millis
 from barnabas.actors.messages import Partition
 from barnabas.actors.replication.replica import Replica
-from barnabas.tests.support.logs import P0, flush, grow, new_log, state
-from barnabas.tests.support.recording import Recording
+from support.logs import P0, flush, grow, new_log, state
+from support.recording import Recording
 
 ASKER = Address("@c/client")
 

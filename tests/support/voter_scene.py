@@ -25,9 +25,9 @@ from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
 from barnabas.simulation.world import Boot, World
 from barnabas.storage.disk.interface import Generation, JobId, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
-from barnabas.tests.support.logs import batch
-from barnabas.tests.support.raft_world import VoterActor
-from barnabas.tests.support.recording import Recording
+from support.logs import batch
+from support.raft_world import VoterActor
+from support.recording import Recording
 
 VOTERS = {number: Voter(f"c{number}", f"d{number}") for number in (1, 2, 3)}
 MS = 1000

@@ -300,7 +300,7 @@ def test_a_log_that_begins_anew_is_not_in_sync_for_what_its_damaged_predecessor_
     assert (number in state.isr) == in_sync
     node = cluster.world.hosts[follower].node
     assert node is not None
-    broker.damage.mark_corrupt(replica, "as the test wants", node._contexts["broker"])
+    broker.corrupt_logs.mark_corrupt(replica, "as the test wants", node._contexts["broker"])
 
     def back() -> bool:
         copy = cluster.replica(follower)

@@ -77,7 +77,7 @@ class Watched(Cluster):
             log = replica.log
             if seen is None or (seen.end, seen.hw, seen.durable) != (log.end, replica.hw, log.durable_end):
                 return False
-        [topic] = self.picture().picture.topics
+        [topic] = self.picture().description.topics
         return f"b{topic.partitions[0].leader}" == self.leader()
 
 

@@ -246,7 +246,7 @@ def test_producer_ids_come_in_blocks_that_never_overlap() -> None:
 
 def test_the_queue_is_bounded_and_says_so() -> None:
     scene = Scene(manual=True)
-    scene.controller.decisions._limit = 2
+    scene.controller.write_queue._limit = 2
     for request in range(5):
         scene.say(Register(request, "cluster", 1, Incarnation(101), "d1", "b1", "", [], True, -1))
     refused = scene.ctx.drain(Registered)

@@ -351,7 +351,7 @@ def test_what_is_to_be_forgotten_is_told_later_if_nothing_is_asked_for_now() -> 
 
 def test_a_copy_that_is_being_cut_is_left_out() -> None:
     following = Following(0, 1)
-    following.copies[0]._lower = lambda offset: following.ctx.disk.written
+    following.copies[0]._lower_recovery_point = lambda offset: following.ctx.disk.written
     following.copies[0].log.append(batch("a"), 0, 0)
     following.copies[0].truncate(0)
     assert listed(following.poll()) == [1]

@@ -424,7 +424,7 @@ def test_every_changed_byte_ends_the_cleaning_and_is_called_damage(slice_bytes: 
         keeper.disk.append(path, bad)
         cleaning = keeper.clean(slice_bytes=slice_bytes)
         assert cleaning.stage is CompactionStage.FAILED, position
-        assert cleaning.damage, position
+        assert cleaning.corruption, position
     assert not [name for name in keeper.disk.list(NAME) if name.endswith(".cleaned")]
 
 
@@ -437,7 +437,7 @@ def test_a_disk_without_room_ends_the_cleaning_and_leaves_the_log_as_it_was() ->
         keeper.flush()
     keeper.disk.full = keeper.disk.usage() + 100
     cleaning = keeper.clean()
-    assert (cleaning.stage, cleaning.damage) == (CompactionStage.FAILED, "")
+    assert (cleaning.stage, cleaning.corruption) == (CompactionStage.FAILED, "")
     keeper.disk.full = None
     assert records(keeper.log) == before
     assert not [name for name in keeper.disk.list(NAME) if name.endswith(".cleaned")]

@@ -78,10 +78,10 @@ def test_requests_of_more_than_twice_the_budget_arrive_together_and_all_are_answ
 def test_when_unread_answers_fill_the_budget_the_next_one_comes_whole_in_small_pieces():
     broker = StandIn(record_bytes=32 * MIB)
     with opened(broker) as place, ExitStack() as stack:
-        while (owed := place.listener.owed) <= DEFAULT.queued_max_response_bytes + 16 * MIB:
+        while (owed := place.listener.unread_bytes) <= DEFAULT.queued_max_response_bytes + 16 * MIB:
             last = stack.enter_context(place.client())
             last.tell(fetch_request())
-            assert soon(lambda: place.listener.owed > owed + 16 * MIB)
+            assert soon(lambda: place.listener.unread_bytes > owed + 16 * MIB)
         assert place.listener.piece == SPARING
         log = broker.log = filled_log(4 * MIB)
         answer = stack.enter_context(place.client()).ask(fetch_request())

@@ -43,7 +43,7 @@ def test_connections_beyond_the_limit_are_closed_and_places_that_are_left_are_ta
             assert client.ask(api_versions.ApiVersionsRequest()).error_code == 0
         with place.client() as fourth:
             assert fourth.is_closed()
-        assert place.listener.counted.refused == 1
+        assert place.listener.counters.refused == 1
         assert "a Kafka client's connection was closed (refused): there are 3 already, see max.connections" in place.log
         clients[0].socket.close()
         assert soon(lambda: _served(place))
@@ -55,7 +55,7 @@ def test_connections_that_never_ask_for_anything_keep_nobody_out() -> None:
         idle = [stack.enter_context(socket.create_connection((host, int(port)), timeout=20)) for _ in range(3)]
         assert place.counts("accepted", 3)
         assert soon(lambda: _served(place)), "as soon as they are old enough to be strangers"
-        assert place.listener.counted.idle == 1
+        assert place.listener.counters.idle == 1
         idle[0].settimeout(20)
         assert idle[0].recv(1) == b"", "the oldest one has gone"
 
@@ -163,14 +163,14 @@ def test_who_does_not_read_its_replies_has_its_next_request_wait() -> None:
     with opened(broker) as place, place.client() as deaf:
         for _ in range(12):
             deaf.tell(fetch_request())
-        assert soon(lambda: place.listener.owed > WRITE_AHEAD)
-        assert place.listener.owed < 5 * MIB, "one reply, and not twelve"
+        assert soon(lambda: place.listener.unread_bytes > WRITE_AHEAD)
+        assert place.listener.unread_bytes < 5 * MIB, "one reply, and not twelve"
         assert place.serves()
         assert broker.heard.qsize() < 8
         for number in range(1, 13):
             deaf.correlation = number
             assert len(deaf.frame()) > 4 * MIB
-        assert soon(lambda: place.listener.owed == 0)
+        assert soon(lambda: place.listener.unread_bytes == 0)
 
 
 def test_who_sends_ahead_is_read_no_further() -> None:
@@ -195,7 +195,7 @@ def test_a_request_that_cannot_be_translated_costs_its_connection_and_leaves_a_t
     with opened(broker) as place, place.client() as client, place.client() as other:
         client.tell(fetch_request())
         assert client.is_closed()
-        assert place.listener.counted.failed == 1
+        assert place.listener.counters.failed == 1
         assert any("AssertionError: Fetch expected Consumed, was told OffsetsFound" in line for line in place.log)
         assert other.ask(api_versions.ApiVersionsRequest()).error_code == 0
 
@@ -222,7 +222,7 @@ def test_an_answer_for_a_client_that_has_left_is_dropped() -> None:
         assert soon(lambda: place.running.look(lambda ctx: len(place.listener._connections)) == 0)
         place.running.say(sender, Consumed(message.id, []))
         assert place.running.look(lambda ctx: place.listener.pending) is False
-        assert place.listener.counted.failed == 0
+        assert place.listener.counters.failed == 0
 
 
 # --- At the last byte

@@ -55,7 +55,7 @@ def compare(frame, random):
     general = RequestContext(theirs, "route", 5, header)
     general.coroutine = produce(read_request(header, reader), general)
     with pytest.raises(Unfinished):
-        general.go_on(None)
+        general.resume(None)
     assert (short.header, [short.message]) == (header, theirs.messages)
     partition = short.message.batches[0].partition
     offset, start, time = (random.getrandbits(63) for _ in range(3))
@@ -63,7 +63,7 @@ def compare(frame, random):
     error = random.choice([code for code in ErrorCode if code])
     refused = ProducedBatch(partition, error, leader=2, leader_epoch=3, reason="why", record_errors=((0, "this"),))
     answer = Produced(5, [random.choice([written, refused])])
-    assert b"".join(short.go_on(answer)) == b"".join(general.go_on(answer))
+    assert b"".join(short.resume(answer)) == b"".join(general.resume(answer))
     assert (len(ours.refused), ours.lines) == (len(theirs.refused), theirs.lines)
     return True
 
