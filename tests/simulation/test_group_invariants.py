@@ -49,7 +49,7 @@ class Calm:
 
     def owned(self) -> bool:
         """Return whether each member knows its own partitions."""
-        return all(self.client(name).reading.member.owned for name in self.stage.members)
+        return all(self.client(name).coordinator.member.owned for name in self.stage.members)
 
     def member(self, name: str) -> Member:
         return self.consumer.members[name]
@@ -88,7 +88,7 @@ def g1(calm: Calm) -> None:
 
 def g2(calm: Calm) -> None:
     mine, others = calm.client("m1"), calm.client("m2")
-    mine.reading.member.owned.update(dict.fromkeys(others.reading.member.owned))
+    mine.coordinator.member.owned.update(dict.fromkeys(others.reading.member.owned))
     calm.stage.oracle.look(calm.stage.world, calm.stage.world.hosts["m1"])
 
 
@@ -121,7 +121,7 @@ def g4_told(calm: Calm) -> None:
 
 
 def g4_believed(calm: Calm) -> None:
-    calm.client("m1").reading.member.epoch -= 1
+    calm.client("m1").coordinator.member.epoch -= 1
     calm.stage.oracle.look(calm.stage.world, calm.stage.world.hosts["m1"])
 
 

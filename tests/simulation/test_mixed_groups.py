@@ -46,7 +46,7 @@ def test_no_partition_has_two_owners_while_the_protocol_and_the_coordinator_chan
 
     def owned() -> list[int]:
         node = world.hosts["m1"].node
-        members = [*classic, *([] if node is None else [node.actors["consumer"].reading.member])]
+        members = [*classic, *([] if node is None else [node.actors["consumer"].coordinator.member])]
         indexes = sorted(partition.index for member in members for partition in member.owned)
         assert len(indexes) == len(set(indexes))
         return indexes

@@ -78,7 +78,7 @@ def test_a_voter_that_died_while_it_cut_its_log_had_taken_back_what_it_called_du
     assert raft.log is not None
     base = [header.base_offset for header in raft.log.batches_from(raft.log.start)][-1]
     stage.until(lambda: raft.log is not None and raft.log.recovery_point > base)
-    raft._records.point.lower_to(0, stage.disk(voter))
+    raft._records.recovery_point.lower_to(0, stage.disk(voter))
     raft.log.truncate_to(base)
     stage.world.crash(voter)
     stage.world.start(voter)

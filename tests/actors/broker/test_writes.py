@@ -40,8 +40,8 @@ class Bench(Serving):
     def commit(self) -> None:
         flush(self.replica.log)
         self.replica.hw = self.replica.log.end
-        self.writes.acks.complete(P0, self.replica.hw, 0, 0)
-        self.writes.acks.flush_replies(self.ctx)
+        self.writes.purgatory.complete(P0, self.replica.hw, 0, 0)
+        self.writes.purgatory.flush_replies(self.ctx)
 
 
 def refusal(answer: ProducedBatch | None) -> tuple[ErrorCode, str]:
@@ -85,7 +85,7 @@ def test_acks_all_waits_no_longer_than_the_producer_allows() -> None:
         assert bench.ctx.timers.pop(AckTimer())
         bench.ctx.sleep(100)
         bench.writes.on_timer(bench.ctx)
-        bench.writes.acks.flush_replies(bench.ctx)
+        bench.writes.purgatory.flush_replies(bench.ctx)
     [answer] = bench.ctx.drain(Produced)
     assert answer.batches[0].error is ErrorCode.REQUEST_TIMED_OUT
     assert AckTimer() not in bench.ctx.timers

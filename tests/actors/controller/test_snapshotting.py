@@ -207,6 +207,6 @@ def test_the_snapshot_that_the_log_begins_with_is_never_deleted() -> None:
 def test_a_leader_never_loads_a_snapshot() -> None:
     scene = Scene()
     assert scene.raft.leading
-    scene.snapshots._arrived = (scene.ctx.disk.written, MetadataImage())
+    scene.snapshots._received = (scene.ctx.disk.written, MetadataImage())
     assert scene.snapshots.on_synced(scene.ctx.disk.written, scene.ctx) is None
     assert LogBase() == LogBase(0, -1)

@@ -366,7 +366,7 @@ def test_it_is_listed_and_described_while_it_forms_and_deleted_when_it_is_empty(
         ("g", "classic", "CompletingRebalance", "consumer")
     ]
     member.sync(**{member.member: b"all"})
-    picture = scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).picture
+    picture = scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).description
     assert picture is not None and (picture.state, picture.protocol, picture.epoch) == ("Stable", "range", 1)
     assert [(each.client_id, each.host, each.metadata, each.assignment) for each in picture.members] == [
         ("a", "here", SUBSCRIPTION, b"all")

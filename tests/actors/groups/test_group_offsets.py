@@ -154,7 +154,7 @@ def test_a_group_is_described_and_deleted_when_it_has_no_members() -> None:
     scene = Scene()
     member = scene.member("a", "orders", client_id="app", host="here")
     scene.commit_offset(1, member="a", epoch=member.epoch)
-    seen = scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).picture
+    seen = scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).description
     assert seen is not None and (seen.kind, seen.state, seen.protocol, seen.leader) == (
         "consumer",
         "Stable",
@@ -364,7 +364,7 @@ def test_a_group_is_described_while_a_commit_waits() -> None:
     scene.commit_offset(3)
     scene.held = True
     send_commit(scene, "@writer/client", 0, 4)
-    assert scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).picture.state == "Empty"
+    assert scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).description.state == "Empty"
 
 
 def test_a_commit_that_is_too_large_for_the_log_gets_the_error_for_commits() -> None:

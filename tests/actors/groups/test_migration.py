@@ -132,7 +132,7 @@ def run(*consumers, rounds: int = 30, ms: int = 0) -> list[int]:
 
 
 def picture(scene: Scene):
-    return scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).picture
+    return scene.ask(DescribeGroup(1, "g", -1), GroupDescribed).description
 
 
 def events(scene: Scene, kind: type) -> list:

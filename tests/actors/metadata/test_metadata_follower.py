@@ -235,7 +235,7 @@ def test_what_is_kept_is_bounded() -> None:
     frame = log.more()
     for n in range(MAX_EARLY + 10):
         owner.hear(MetadataUpdate("cluster", 1, 1, frame.previous + n, frame.offset + n, frame.records))
-    assert len(owner.follower._early) <= MAX_EARLY
+    assert len(owner.follower._early_updates) <= MAX_EARLY
 
 
 def test_an_unanswered_question_goes_to_the_next_controller() -> None:

@@ -269,7 +269,7 @@ async def test_a_held_way_takes_a_bounded_amount_and_loses_nothing(on: Stage) ->
     data = bytes(range(256)) * 200_000  # 51 MB, more than all buffers of the kernel
     near.say(data)
     await asyncio.sleep(0.3)
-    [pump] = on.proxy._ways[1, 2].pumps
+    [pump] = on.proxy._behaviours[1, 2].pumps
     assert pump._size <= MOST_HELD + (256 << 10)  # at most one more read than the limit
     on.proxy.obey(Heal([(1, 2)]))
     assert await far.hear(len(data), patience=20) == data
@@ -318,7 +318,7 @@ async def test_connections_that_give_up_while_cut_off_are_forgotten(on: Stage) -
         Peer(*await asyncio.open_connection(*on.gate)).close()
 
     async def none() -> bool:
-        return not on.proxy._ways[1, 2].pumps
+        return not on.proxy._behaviours[1, 2].pumps
 
     await until(none)
 

@@ -469,7 +469,7 @@ def test_what_a_node_says_right_after_its_start_is_heard_and_what_an_earlier_one
     launcher = RemoteLauncher.__new__(RemoteLauncher)
     launcher._answers, answers = os.pipe()
     launcher._commands = os.open(os.devnull, os.O_WRONLY)
-    launcher._rest, launcher._waiting = b"", []
+    launcher._partial_line, launcher._waiting = b"", []
     try:
         told = [
             NodeReport("failed", 1, "old"),
