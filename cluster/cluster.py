@@ -187,7 +187,7 @@ class Cluster:
     def restore(self, snapshot: Snapshot) -> None:
         """Return to a snapshot, on the same ports, with all nodes running and all links healed.
 
-        Create new clients afterwards: the old ones remember offsets and epochs that do not exist any more.
+        Clients may live on. For them it is like an unclean election: the newest records are gone.
         """
         check_usable(snapshot)
         if snapshot.source.cluster_id != self.formatted.cluster_id or self.nodes != snapshot.nodes:

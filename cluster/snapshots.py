@@ -26,6 +26,7 @@ from .config.overrides import in_one_directory
 from .config.settings import FREE_KAFKA_PORT, FREE_PORT, ClusterConfig
 from .directory.formatting import data_names
 from .directory.layout import ClusterRefused, FormattedCluster
+from .directory.metadata_counters import advance_counters, newest_image
 from .directory.moved_addresses import record_move
 from .directory.temporary_directories import DirectoryRemover
 from .launch.backends import Isolation
@@ -93,6 +94,7 @@ def _roll_large_segments(directory: Path) -> None:
 
 def load_into(formatted: FormattedCluster, snapshot: Snapshot) -> None:
     """Replace the data of all nodes, which must not be running. They keep their logs of events."""
+    replaced = newest_image(formatted.config)
     for node in formatted.config.nodes:
         source, target = snapshot.directory / f"node-{node.id}", formatted.config.data_of(node)
         for name in data_names(target):
@@ -101,6 +103,7 @@ def load_into(formatted: FormattedCluster, snapshot: Snapshot) -> None:
             else:
                 (target / name).unlink()
         _copy(source, data_names(source), target)
+    advance_counters(formatted.config, replaced)
     record_move(snapshot.source.config, formatted)
 
 

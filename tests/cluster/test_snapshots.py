@@ -6,9 +6,11 @@ import socket
 from contextlib import ExitStack
 from itertools import islice
 
+import confluent_kafka
 import pytest
 
 from barnabas import Cluster
+from barnabas.client.errors import UnknownOutcome
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.snapshots import Snapshot, save
 from support.real_clusters import eventually
@@ -78,6 +80,41 @@ def test_a_restore_brings_back_the_data_and_all_nodes_on_the_same_ports(filled):
     assert read(cluster, 5) == [*ORDERS, b"new"]
     with cluster.admin() as admin:
         assert "later" not in admin.list_topics()
+
+
+def test_clients_that_outlive_a_restore_lose_no_record_and_see_no_counter_go_back(filled):
+    cluster, state = filled
+    cluster.restore(state)
+    kafka = confluent_kafka.Producer({"bootstrap.servers": cluster.kafka, "enable.idempotence": True})
+    with cluster.admin() as admin, cluster.producer() as old:
+        cluster.restart(cluster.leader("orders", 0))
+        old.send("orders", b"undone").result(60)
+        kafka.produce("orders", b"undone")
+        assert kafka.flush(60) == 0
+        before = admin.describe_cluster()
+        cluster.restore(state)
+        after = admin.describe_cluster()
+        assert after.offset > before.offset and after.controller_epoch > before.controller_epoch
+        assert after.topics[-1].partitions[0].leader_epoch > before.topics[-1].partitions[0].leader_epoch
+        values = [b"new %d" % number for number in range(6)]
+        assert [write(cluster, [value]) for value in values] == [[offset] for offset in range(4, 10)]
+        with pytest.raises(UnknownOutcome):  # the leader lacks the records that came before
+            old.send("orders", b"refused").result(60)
+        assert old.send("orders", b"native").result(60).offset == 10
+        kafka.produce("orders", b"kafka")
+        assert kafka.flush(60) == 0
+    assert read(cluster, 12) == [*ORDERS, *values, b"native", b"kafka"]
+
+
+def test_a_producer_of_the_original_shares_no_id_with_a_restored_fork():
+    with Cluster(1, isolation="thread") as cluster:
+        cluster.create_topic("orders"), cluster.create_topic("other")
+        with cluster.snapshot() as empty, Cluster.fork(empty) as fork, cluster.producer() as producer:
+            producer.send("other", b"undone").result(60)
+            write(fork, [b"one", b"two"])
+            with fork.snapshot() as written:
+                cluster.restore(written)
+            assert producer.send("orders", b"three").result(60).offset == 2
 
 
 def test_a_snapshot_outlives_its_cluster_and_fits_no_other(filled, tmp_path):
