@@ -14,6 +14,10 @@ responses, its next request waits. The frames of all connections together have a
 *Slow clients.* When the first bytes of a large fetch response leave, most of the response is still in the log. The next
 piece is read from the log when the client has taken the one before (`StoredRecords`). So a client that reads slowly or
 pauses needs memory for only one piece, and gets the whole response when it continues.
+
+*The end.* Whole requests that have arrived are handled even if the connection ends, because a producer with acks=0
+closes as soon as it has written (KAFKA-3703). Only a request that makes the listener close the connection takes the
+later ones with it.
 """
 
 from __future__ import annotations
@@ -59,6 +63,7 @@ class Connection(asyncio.BufferedProtocol):
         "blocked",
         "exchanges",
         "frames",
+        "lost",
         "omitted",
         "queued",
         "replies",
@@ -82,6 +87,7 @@ class Connection(asyncio.BufferedProtocol):
         self._write_buffer_full = False  # the transport's write buffer is full
         self._continue_scheduled = False  # `_continue` is scheduled
         self._closing = False  # the connection closes when all responses have left
+        self.lost = False  # the transport has ended; the remaining requests get no responses
         self.blocked = 0  # bytes of responses in memory that the client does not read; 0 for a client that reads them
         self.waiting = False  # the listener knows that the next request may begin
         self.active = 0.0  # the last time at which bytes moved, on the loop's clock
@@ -108,9 +114,8 @@ class Connection(asyncio.BufferedProtocol):
         self._listener.opened(self)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._listener.buffered -= self.queued + len(self._frame or b"")
-        self._frame, self._start, self.queued = None, b"", 0
-        self.frames.clear()
+        self._listener.buffered -= len(self._frame or b"")
+        self._frame, self._start, self.lost = None, b"", True
         self._unwritten_parts.clear()
         self._listener.closed(self)
 
@@ -144,6 +149,8 @@ class Connection(asyncio.BufferedProtocol):
         return memoryview(self._frame)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:
+        if self._closing:
+            return
         if self._redirection is not None and self.transport is not None:
             self.transport.write(self._redirection.answer(nbytes))
             return
@@ -223,7 +230,7 @@ class Connection(asyncio.BufferedProtocol):
 
     @property
     def closing(self) -> bool:
-        """Whether the connection is closed or will be, so that no more requests begin."""
+        """Whether the connection is closed or will be, so that it takes no more bytes or responses."""
         return self._closing or self.transport is None or self.transport.is_closing()
 
     @property
@@ -249,7 +256,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def may_begin(self) -> bool:
         """Whether the next request may begin now."""
-        if not self.frames or self.blocked or self.unsent > WRITE_AHEAD or self.closing:
+        if not self.frames or self.blocked or self.unsent > WRITE_AHEAD:
             return False
         if not self.exchanges:
             return True
@@ -264,6 +271,11 @@ class Connection(asyncio.BufferedProtocol):
         self._listener.buffered -= len(frame)
         return frame
 
+    def drop_frames(self) -> None:
+        """Forget the requests that have not begun."""
+        while self.frames:
+            self.next_frame()
+
     def send(self, parts: Sequence[Records]) -> None:
         """Send a response at the end of this turn of the loop, together with the other responses of this turn."""
         if not self.replies:
@@ -275,6 +287,7 @@ class Connection(asyncio.BufferedProtocol):
         """Send the responses of this turn with few writes. Small parts are joined, and large parts are not copied."""
         parts, self.replies, self.unsent = self.replies, [], 0
         if self.closing:
+            self.more()
             return
         self.active = self._listener.now
         if len(parts) == 1 and type(only := parts[0]) is bytes and len(only) <= LARGE and not self.blocked:

@@ -67,6 +67,9 @@ _ANY = Incarnation(0)
 
 DEFAULTS = Limits()
 
+LONG_POLLS = ("Fetch", "JoinGroup", "SyncGroup")
+"""Requests that wait for other clients. They are given up when their connection ends."""
+
 LINES = 10
 """The number of closed connections that are logged between two sweeps, so that unknown clients cannot fill the disk."""
 
@@ -196,7 +199,7 @@ class KafkaListener:
         return what
 
     def _step(self, node: Node, now: Millis, wall: Millis) -> str:
-        if self._routes_gone:
+        if self._routes_gone and not self._to_actors:
             node.route_gone(self._routes_gone.popleft(), now, wall)
             return "the end of a connection"
         if self._records_to_check:
@@ -208,7 +211,9 @@ class KafkaListener:
             self._resume(context, answer)
             what = context.header.api.name
         elif not self._to_actors and self._requests:
-            what = self._begin(self._requests.popleft())
+            connection = self._requests.popleft()
+            what = self._begin(connection)
+            self._forget_if_done(connection)
         if self._to_actors:
             context, actor, message = self._to_actors.popleft()
             sender = f"{context.route}/{context.number}"
@@ -275,6 +280,8 @@ class KafkaListener:
             self._sweeping.cancel()
         for connection in [*self._connections.values()]:
             connection.close(abort=True)
+            while connection.exchanges:
+                self._give_up(connection.exchanges.popleft())
 
     # --- Methods for connections ---
 
@@ -304,11 +311,20 @@ class KafkaListener:
         return True
 
     def closed(self, connection: Connection) -> None:
-        """Forget a closed connection and its requests."""
+        """Note that the transport of a connection has ended. Its remaining requests go on."""
         self.starved.pop(connection, None)
         self.silent.pop(connection, None)
         self.unread_bytes -= connection.blocked
         connection.blocked = 0
+        if connection.exchanges and connection.exchanges[0].header.api.name in LONG_POLLS:
+            self._give_up(connection.exchanges.popleft())
+        connection.more()
+        self._forget_if_done(connection)
+        self._unstarve()
+
+    def _forget_if_done(self, connection: Connection) -> None:
+        if not connection.lost or connection.frames or connection.exchanges:
+            return
         if self._connections.pop(connection.route, None) is None:
             return
         self._routes_gone.append(connection.route)
@@ -316,14 +332,14 @@ class KafkaListener:
         self._ready()
         if not self._connections:
             self._emptied.set()
-        for context in connection.exchanges:
-            watch = self._watching.pop(context, None)
-            if watch is not None:
-                watch.deadline.cancel()
-            if context.coroutine is not None:
-                context.coroutine.close()
-        connection.exchanges.clear()
-        self._unstarve()
+
+    def _give_up(self, context: RequestContext) -> None:
+        context.done = True
+        watch = self._watching.pop(context, None)
+        if watch is not None:
+            watch.deadline.cancel()
+        if context.coroutine is not None:
+            context.coroutine.close()
 
     def host_of(self, route: str) -> str:
         """Return the client's address in Kafka's form: /127.0.0.1"""
@@ -428,14 +444,18 @@ class KafkaListener:
             request = read_request(header, reader)
         except UnknownApi as unknown:
             if unknown.key != API_VERSIONS:
-                self._cut(connection, "unknown", str(unknown))
+                self._refuse(connection, "unknown", str(unknown))
             else:
                 connection.send(unsupported_version(unknown))  # the only error response that every client can read
                 connection.more()
             return "an unknown API"
         except Malformed as error:
-            self._cut(connection, "malformed", str(error))
+            self._refuse(connection, "malformed", str(error))
             return "a malformed request"
+        if connection.lost and header.api.name in LONG_POLLS:
+            self._unstarve()
+            connection.more()
+            return header.api.name
         context = RequestContext(self, connection.route, self._number, header)
         if self.interceptor is None:
             context.coroutine = run(request, context)
@@ -456,13 +476,14 @@ class KafkaListener:
         except Unfinished:
             return
         except Rejected as rejected:
-            self._cut(connection, "rejected", str(rejected))
+            response = []
+            self._refuse(connection, "rejected", str(rejected))
         except Exception:  # noqa: BLE001  # see the essay: no request may cost more than its connection
             self._log(f"{context.header}: {traceback.format_exc().rstrip()}")
-            self._cut(connection, "failed", f"{context.header.api.name} could not be translated")
-        else:
-            context.done, context.parts = True, response
-            self._release(connection)
+            response = []
+            self._refuse(connection, "failed", f"{context.header.api.name} could not be translated")
+        context.done, context.parts = True, response
+        self._release(connection)
 
     def _release(self, connection: Connection) -> None:
         """Send the responses that are complete, in the order of the requests."""
@@ -473,6 +494,13 @@ class KafkaListener:
                 self.counters.bytes_out += sum(map(len, context.parts))
                 connection.send(context.parts)
         connection.more()
+        self._forget_if_done(connection)
+
+    def _refuse(self, connection: Connection, count: str, why: str) -> None:
+        """Close a connection because of one request, and drop the later ones."""
+        connection.drop_frames()
+        self._cut(connection, count, why)
+        self._unstarve()
 
     def _cut(self, connection: Connection, count: str, why: str) -> None:
         """Close a connection, and count and log the reason."""
