@@ -17,6 +17,7 @@ from .admin import ConfigsDescribed as ConfigsDescribed
 from .admin import CreatePartitions as CreatePartitions
 from .admin import CreateTopic as CreateTopic
 from .admin import DeleteTopic as DeleteTopic
+from .admin import DeleteTopics as DeleteTopics
 from .admin import DescribeConfigs as DescribeConfigs
 from .admin import DescribeLogs as DescribeLogs
 from .admin import DrainBroker as DrainBroker

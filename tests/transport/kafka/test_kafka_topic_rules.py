@@ -12,6 +12,7 @@ from barnabas import Cluster
 from barnabas.actors.broker import writes
 from barnabas.actors.errors import ErrorCode
 from barnabas.client.errors import BarnabasError
+from barnabas.cluster.config import parse
 from barnabas.storage.records.batch import (
     COMPRESSIONS,
     GZIP,
@@ -148,3 +149,12 @@ def test_many_topics_are_deleted_in_one_decision(cluster: Cluster, client: Kafka
         assert delete(client, "missing", *names) == [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] + [ErrorCode.NONE] * 8
         assert admin.describe_cluster().offset - before < 2 * len(names), "each decision writes its answer too"
     assert all(client.metadata(name, create=False).error_code for name in names)
+
+
+def test_topics_are_deleted_at_a_broker_without_a_controller() -> None:
+    config = parse("[[node]]\nid = 1\nactors = ['controller']\n[[node]]\nid = 2\nactors = ['broker']\n")
+    with Cluster(config=config, isolation="thread") as cluster, KafkaClient(cluster.kafka) as client:
+        topics = [delete_topics.DeleteTopicState(client.create(name).name) for name in ("first", "second")]
+        answer = client.ask(delete_topics.DeleteTopicsRequest(topics=topics, timeout_ms=5_000))
+        assert [result.error_code for result in answer.responses] == [ErrorCode.NONE] * 2
+        assert all(client.metadata(topic.name, create=False).error_code for topic in topics)
