@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from itertools import islice
 
 from .kernel import Actor, Address, Context, Message, Timer
-from .messages import EventsFetched, FetchEvents
+from .messages.event_feed import EventsFetched, FetchEvents
 
 REMEMBERED = 1_000  # events in memory
 AT_ONCE = 200  # events in one answer: about 80 KB

@@ -17,6 +17,7 @@ numbers.
 
 from __future__ import annotations
 
+from enum import Flag, auto
 from random import Random
 from typing import ClassVar, NewType, Protocol
 
@@ -47,8 +48,23 @@ def actor_of(of: Address) -> str:
     return of.rpartition("/")[2]
 
 
+class Sender(Flag):
+    """The kinds of peer that may send a message over the network. A node may also send all that a client may."""
+
+    LOCAL = 0  # no peer: the message never leaves its process
+    CLIENT = auto()
+    BROKER = auto()
+    CONTROLLER = auto()
+    NODE = BROKER | CONTROLLER
+
+
 class Message(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Base class of all messages. New fields come last, with defaults (msgspec's rule for compatible changes)."""
+    """Base class of all messages. New fields come last, with defaults (msgspec's rule for compatible changes).
+
+    A message arrives from the network only if its own class, not a base class, sets `sent_by`.
+    """
+
+    sent_by: ClassVar[Sender] = Sender.LOCAL
 
 
 class Payload:

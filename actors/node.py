@@ -42,8 +42,7 @@ from .kernel import (
     address,
 )
 from .lateness import Lateness
-from .messages import VERSION, Envelope, PeerBack, PeerGone, Reborn
-from .messages.envelope import RouteGone
+from .messages.envelope import VERSION, Envelope, PeerBack, PeerGone, Reborn, RouteGone
 
 LOCAL = Address("local")
 """The sender of messages from the process itself to one of its actors."""

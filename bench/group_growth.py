@@ -14,7 +14,10 @@ from ..actors.clients.coordinator_discovery import CoordinatorDiscovery
 from ..actors.clients.group_member import GroupMember, MemberSettings
 from ..actors.clients.leadership_cache import LeadershipCache
 from ..actors.kernel import Actor, Address, Context, Message, Timer
-from ..actors.messages import CoordinatorsFound, GroupHeartbeatDone, Leadership, LeadershipUpdate, Partition
+from ..actors.messages.coordinators import CoordinatorsFound
+from ..actors.messages.envelope import Partition
+from ..actors.messages.groups import GroupHeartbeatDone
+from ..actors.messages.leadership import Leadership, LeadershipUpdate
 from ..client import Admin
 from ..client.runtime import endpoints
 from ..client.zeromq_runtime import ZeroMqRuntime

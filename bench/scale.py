@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from ..actors.messages import PartitionDescription
+from ..actors.messages.describe_cluster import PartitionDescription
 from ..client import Admin
 from ..client.errors import BarnabasError
 from ..cluster import Cluster

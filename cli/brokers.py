@@ -19,7 +19,7 @@ from .common.configs import add_all, add_changes, given, show
 from .common.reassignment_progress import await_moves
 
 if TYPE_CHECKING:
-    from ..actors.messages import BrokerDescription, Described
+    from ..actors.messages.describe_cluster import BrokerDescription, Described
     from ..client import Admin
 
 

@@ -14,7 +14,7 @@ from .common.cluster_options import add_cluster_options, named_config, with_opti
 from .common.ending_signals import interrupt_on_ending_signals
 
 if TYPE_CHECKING:
-    from ..actors.messages import BrokerDescription
+    from ..actors.messages.describe_cluster import BrokerDescription
     from ..client import Admin
     from ..cluster.config.settings import ClusterConfig
     from ..cluster.directory.layout import FormattedCluster

@@ -8,8 +8,9 @@ from .common.arguments import Commands, WrongUsage, add_cluster, admin_of, secon
 from .common.partition_arguments import Place, name, place
 
 if TYPE_CHECKING:
-    from ..actors.messages import Described, LogDescription, PartitionDescription, TopicId
-    from ..actors.messages.admin import PartitionOutcome
+    from ..actors.messages.admin import LogDescription, PartitionOutcome
+    from ..actors.messages.describe_cluster import Described, PartitionDescription
+    from ..actors.messages.envelope import TopicId
     from ..client import Admin
 
 
@@ -117,7 +118,7 @@ def _logs(
     admin: "Admin", description: "Described", topic_id: "TopicId", part: "PartitionDescription", timeout: float
 ) -> "dict[int, LogDescription]":
     """Return the state of the partition's log on each replica that is up."""
-    from ..actors.messages import Partition
+    from ..actors.messages.envelope import Partition
 
     up = {broker.broker for broker in description.brokers if not broker.fenced}
     found = {}

@@ -9,7 +9,7 @@ from .common.partition_arguments import Place, as_file, name, place, target, tar
 from .common.reassignment_progress import await_moves, moves, size
 
 if TYPE_CHECKING:
-    from ..actors.messages import Described
+    from ..actors.messages.describe_cluster import Described
     from ..client import Admin
     from ..client.reassignment_plans import Plan
 

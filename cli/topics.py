@@ -8,7 +8,7 @@ from .common.arguments import Commands, add_cluster, add_json, admin_of, positiv
 from .common.configs import given
 
 if TYPE_CHECKING:
-    from ..actors.messages import TopicDescription
+    from ..actors.messages.describe_cluster import TopicDescription
 
 
 def register(commands: Commands) -> None:

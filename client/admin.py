@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
-from ..actors.messages import Described, LogDescription, Partition, TopicDescription, TopicId
-from ..actors.messages.admin import ConfigEntry, PartitionOutcome, Reassignment
+from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, Reassignment
+from ..actors.messages.describe_cluster import Described, TopicDescription
+from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
 from .arguments import ConfigValue
 from .internals.admin_core import AdminCore, broker_name, config_changes, in_parts

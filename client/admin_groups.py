@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ..actors.messages import Described
+from ..actors.messages.describe_cluster import Described
 from ..actors.messages.group_admin import GroupDescription, GroupListing
 from .errors import UnknownGroup
 from .fetch_buffer import TopicPartition

@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Self
 
 from ..actors.clients.commands import Start
-from ..actors.messages import EARLIEST, LATEST
+from ..actors.messages.consume import EARLIEST, LATEST
 from .arguments import Time, milliseconds
 from .fetch_buffer import ConsumerRecord as ConsumerRecord
 from .fetch_buffer import TopicPartition as TopicPartition

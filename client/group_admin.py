@@ -12,23 +12,27 @@ from typing import NamedTuple
 from ..actors.clients.admin import OffsetsLookedUp
 from ..actors.clients.commands import AskAllCoordinators, AskCoordinator, LookUp
 from ..actors.errors import ErrorCode
-from ..actors.messages import (
-    CommitOffsets,
+from ..actors.messages.describe_cluster import Described
+from ..actors.messages.envelope import Partition, TopicId
+from ..actors.messages.group_admin import (
     DeleteGroup,
-    DeleteOffsets,
-    Described,
     DescribeGroup,
-    FetchOffsets,
     GroupDescribed,
+    GroupDescription,
+    GroupListing,
     GroupsListed,
+    MemberDescription,
+)
+from ..actors.messages.offsets import (
+    CommitOffsets,
+    DeleteOffsets,
+    FetchOffsets,
+    NewOffset,
+    OffsetOutcome,
     OffsetsCommitted,
     OffsetsDeleted,
     OffsetsFetched,
-    Partition,
-    TopicId,
 )
-from ..actors.messages.group_admin import GroupDescription, GroupListing, MemberDescription
-from ..actors.messages.offsets import NewOffset, OffsetOutcome
 from .errors import Refused, UnknownTopic
 from .fetch_buffer import TopicPartition
 from .internals.core import ClientCore, PendingRequest

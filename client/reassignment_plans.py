@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from ..actors.controller.placement import Candidate
 from ..actors.controller.replica_balancer import rebalanced
-from ..actors.messages import Described, PartitionDescription
+from ..actors.messages.describe_cluster import Described, PartitionDescription
 from .errors import Refused
 
 Place = tuple[str, int]

@@ -22,7 +22,8 @@ import msgspec
 
 from ..actors.clients.commands import Failure
 from ..actors.clients.tracer import Trace, TracerActor
-from ..actors.messages import PartitionDescription, ReplicaMeasure
+from ..actors.messages.describe_cluster import PartitionDescription
+from ..actors.messages.metrics import ReplicaMeasure
 from .errors import error_of
 from .internals.core import ClientCore, Reply
 from .internals.fork_guard import ForkGuard

@@ -14,7 +14,7 @@ from random import Random
 
 from ..actors.clients.leadership_cache import LeadershipCache
 from ..actors.kernel import Actor, Incarnation, Message
-from ..actors.messages import TOPIC_LEADERSHIP
+from ..actors.messages.leadership import TOPIC_LEADERSHIP
 from ..actors.node import Node
 from ..storage.disk.memory import MemoryDisk
 from ..transport.codec import AnotherVersion

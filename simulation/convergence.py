@@ -23,7 +23,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from random import Random
 from typing import TYPE_CHECKING
 
-from ..actors.messages import Partition
+from ..actors.messages.envelope import Partition
 from .invariants.replica_logs import ReplicaLog
 from .state_views import images_of, raft_of, replicas_of
 from .world import Micros

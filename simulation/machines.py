@@ -7,7 +7,7 @@ from ..actors.controller.controller import Controller, ControllerConfig
 from ..actors.groups.group_coordinator import GroupCoordinator
 from ..actors.groups.settings import GroupCoordinatorSettings
 from ..actors.kernel import Actor
-from ..actors.messages import TOPIC_METADATA
+from ..actors.messages.metadata import TOPIC_METADATA
 from ..actors.metadata.broker_configs import RETENTION_CHECK
 from ..actors.quorum.raft import Raft, RaftConfig, Voter
 from ..storage.disk.memory import MemoryDisk

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable
 from typing import ClassVar, NamedTuple, NoReturn
 
 from ..actors.kernel import Address, Event, Message
-from ..actors.messages import Envelope
+from ..actors.messages.envelope import Envelope
 from ..storage.disk.memory import MemoryDisk
 from .world import Host, World
 

@@ -16,7 +16,7 @@ import msgspec
 
 from ..actors.errors import ErrorCode
 from ..actors.kernel import Address, Event, Payload, actor_of, node_of
-from ..actors.messages import METADATA, Envelope, Partition
+from ..actors.messages.envelope import METADATA, Envelope, Partition
 from ..storage.records.batch import InvalidBatch, iter_headers
 from .state_views import images_of
 from .world import Host, NullObserver, World

@@ -11,7 +11,7 @@ from typing import Protocol, cast
 from ..actors.groups.coordinator_shard import GroupCoordinatorShard
 from ..actors.groups.group_coordinator import GroupCoordinator
 from ..actors.groups.topics import Topics
-from ..actors.messages import Partition, TopicId
+from ..actors.messages.envelope import Partition, TopicId
 from ..actors.metadata.internal_topics import partition_of
 from ..actors.quorum.state import QuorumState
 from ..actors.quorum.state import read as read_quorum_state
@@ -124,7 +124,7 @@ class ProgressView(Protocol):
 
 
 class ProposalView(Protocol):
-    """The fields of `actors.messages.IsrChange` that the checkers read."""
+    """The fields of `actors.messages.brokers.IsrChange` that the checkers read."""
 
     @property
     def isr(self) -> list[tuple[int, int]]: ...

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 
-from ..actors.messages import Partition
+from ..actors.messages.envelope import Partition
 from ..client import Admin
 from ..client.arguments import ConfigValue
 from ..client.errors import UnknownTopic

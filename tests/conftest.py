@@ -7,6 +7,8 @@ import sys
 import pytest
 from hypothesis import HealthCheck, settings
 
+from barnabas.transport.node_loop import UNDECODABLE_FILE
+
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # a shell ignores SIGINT for programs in the background,
     signal.signal(signal.SIGINT, signal.default_int_handler)  # and commands that must end on Ctrl-C would inherit that
 
@@ -26,6 +28,25 @@ def _restore_signal_handlers():
         signal.signal(number, handler)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _undecodable_file(tmp_path_factory: pytest.TempPathFactory):
+    """All nodes and clients that this process starts, as threads or as processes, report to this file."""
+    path = tmp_path_factory.mktemp("undecodable") / "reports"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv(UNDECODABLE_FILE, str(path))
+        yield path
+
+
+@pytest.fixture(autouse=True)
+def _no_undecodable_message(request: pytest.FixtureRequest, _undecodable_file):
+    """A dropped message looks like a lost one, which the protocols survive. So each test checks for such messages."""
+    yield
+    if _undecodable_file.exists():
+        reports = _undecodable_file.read_text("utf-8")
+        _undecodable_file.unlink()
+        assert request.node.get_closest_marker("undecodable"), reports
+
+
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     """None for a single file or test. Otherwise two for each core, because many tests wait for a cluster."""
     [first, *others] = config.args
@@ -41,5 +62,5 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         assert isinstance(item, pytest.Function)
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
-        if any(fixture.baseid and fixture.scope != "function" for fixture in fixtures):
+        if any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
             item.add_marker(pytest.mark.xdist_group(item.path.name))

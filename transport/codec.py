@@ -16,9 +16,9 @@ from typing import Union
 
 import msgspec
 
-from ..actors import messages
-from ..actors.kernel import Message, Payload
-from ..actors.messages import VERSION, Envelope
+from ..actors.kernel import Payload
+from ..actors.messages.catalogue import wire_messages
+from ..actors.messages.envelope import VERSION, Envelope
 from ..storage.disk.interface import Buffer
 
 MAX_HEADER = 16 << 20
@@ -62,12 +62,7 @@ REFUSAL = [msgspec.msgpack.encode([VERSION])]
 """The answer to a peer that runs another release. Every release can read this much of an envelope."""
 
 
-_LOCAL_ONLY = {messages.PeerBack, messages.PeerGone}
-_WIRE = tuple(
-    thing
-    for thing in vars(messages).values()
-    if isinstance(thing, type) and issubclass(thing, Message) and thing is not Message and thing not in _LOCAL_ONLY
-)
+_WIRE = tuple(wire_messages())
 
 
 class _Wire(Envelope, frozen=True, array_like=True):

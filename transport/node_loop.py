@@ -30,6 +30,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import sys
 import traceback
 from collections import deque
@@ -43,12 +44,12 @@ from time import perf_counter
 from typing import NamedTuple, Protocol, cast
 
 from ..actors.kernel import Address, Event, Incarnation, Message, Millis
-from ..actors.messages import Envelope
+from ..actors.messages.envelope import Envelope
 from ..actors.node import Node
 from ..storage.disk.interface import Flushable, Generation, JobId, StorageError
 from .background_work import BackgroundWork
 from .clock import monotonic_ns, now_and_wall
-from .codec import AnotherVersion
+from .codec import AnotherVersion, ProtocolError
 from .zmq_sockets.send_budget import Counters
 from .zmq_sockets.sockets import Sockets
 
@@ -126,7 +127,10 @@ GRACEFUL = (Ending.CLOSED, Ending.STOPPED)
 
 
 MOST_REFUSALS = 100
-"""The most peers of other releases that are reported. More reports could fill the disk with logs."""
+"""The most peers that are reported for another release or an undecodable message. More could fill the disk."""
+
+UNDECODABLE_FILE = "BARNABAS_UNDECODABLE"
+"""If this environment variable names a file, reports of undecodable messages are also appended to that file."""
 
 
 class Ended(NamedTuple):
@@ -214,6 +218,7 @@ class NodeLoop:
         self._on_another_version = on_another_version or self._log_another_version
         self._on_redirected = on_redirected
         self._refused: set[tuple[str, str]] = set()  # endpoints and versions that were already reported
+        self._undecodable: set[str] = set()  # origins that were already reported
         self._log = log
         self._signals = dict(signals or {})
         self._posted: deque[tuple[str, Message]] = deque()
@@ -497,6 +502,18 @@ class NodeLoop:
         if (endpoint, error.version) not in self._refused and len(self._refused) < MOST_REFUSALS:
             self._refused.add((endpoint, error.version))
             self._on_another_version(endpoint or "a node or client that asked this one", error)
+
+    def undecodable(self, origin: str, error: ProtocolError) -> None:
+        """A message was dropped. Report the first one of each origin."""
+        if origin in self._undecodable or len(self._undecodable) >= MOST_REFUSALS:
+            return
+        self._undecodable.add(origin)
+        # The error may quote the peer's bytes, so it is shortened and escaped.
+        report = f"{self.endpoint} dropped an undecodable message from {origin}: {str(error)[:200]!a}"
+        self._log(report)
+        if path := os.environ.get(UNDECODABLE_FILE):
+            with contextlib.suppress(OSError), open(path, "a", encoding="utf-8") as file:  # the log has the report
+                file.write(report + "\n")
 
     def route_gone(self, route: str) -> None:
         """The connection of a route has closed. The sockets may report this in the middle of a send, so the node gets

@@ -8,7 +8,11 @@ answered with UNKNOWN_LEADER_EPOCH.
 from __future__ import annotations
 
 from ..kernel import Address, Context, Timer
-from ..messages import Consume, DeleteRecords, FindEpochEnds, FindOffsets, Partition, Produce
+from ..messages.consume import Consume, FindOffsets
+from ..messages.delete_records import DeleteRecords
+from ..messages.envelope import Partition
+from ..messages.epoch_ends import FindEpochEnds
+from ..messages.produce import Produce
 from ..metadata.image import MetadataImage
 
 WAIT_MS = 100

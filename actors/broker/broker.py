@@ -34,36 +34,21 @@ from ...storage.log.log import CorruptLog
 from ..errors import ErrorCode
 from ..events import broker as events
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
-from ..messages import (
-    Consume,
-    DeleteRecords,
-    Describe,
-    DescribeConfigs,
-    DescribeLogs,
-    Fetch,
-    Fetched,
-    FetchLeadership,
-    FindCoordinator,
-    FindEpochEnds,
-    FindOffsets,
-    GiveProducerId,
-    HeartbeatReply,
-    InternalTopicCreated,
-    ListReassignments,
-    Measure,
-    MetadataRange,
-    MetadataSnapshot,
-    MetadataUpdate,
-    Partition,
-    PartitionsAltered,
-    PeerGone,
-    Produce,
-    ProducerIdsReserved,
-    Registered,
-    Synced,
-)
+from ..messages.admin import DescribeConfigs, DescribeLogs, ListReassignments
+from ..messages.brokers import HeartbeatReply, PartitionsAltered, ProducerIdsReserved, Registered
+from ..messages.consume import Consume, FindOffsets
 from ..messages.coordinator_logs import AppendRecords
+from ..messages.coordinators import FindCoordinator, InternalTopicCreated
+from ..messages.delete_records import DeleteRecords
+from ..messages.describe_cluster import Describe
+from ..messages.envelope import Partition, PeerGone
+from ..messages.epoch_ends import FindEpochEnds
+from ..messages.leadership import FetchLeadership
+from ..messages.metadata import MetadataRange, MetadataSnapshot, MetadataUpdate
+from ..messages.metrics import Measure
 from ..messages.partial_reads import CheckRecords
+from ..messages.produce import GiveProducerId, Produce
+from ..messages.replication import Fetch, Fetched, Synced
 from ..metadata.follower import MetadataFollower
 from ..metadata.image import MetadataImage
 from ..replication.fetch_sessions import FetchSessionTimer, HighWatermarkTimer

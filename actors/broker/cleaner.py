@@ -29,7 +29,7 @@ from ...storage.compaction.jobs import Cleaned, CleanSegment, MapKeys, Mapped, R
 from ...storage.log.log import CorruptLog, Log
 from ..events import broker as events
 from ..kernel import Context, JobDone, Millis, PeriodicTimer
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.broker_configs import DEDUPE_BUFFER
 from ..metadata.follower import MetadataFollower
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed

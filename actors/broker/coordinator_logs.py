@@ -20,7 +20,6 @@ from ...storage.disk.interface import DiskFull
 from ...storage.records.batch import InvalidBatch, check_incoming
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, address, node_of
-from ..messages import Partition, TopicId, TopicName
 from ..messages.coordinator_logs import (
     AppendRecords,
     Committed,
@@ -30,6 +29,7 @@ from ..messages.coordinator_logs import (
     TermEnded,
     TopicsMoved,
 )
+from ..messages.envelope import Partition, TopicId, TopicName
 from ..metadata.follower import MetadataFollower
 from ..metadata.internal_topics import internal_topic
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed

@@ -14,8 +14,15 @@ import msgspec
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Timer, address
-from ..messages import CoordinatorsFound, CreateInternalTopic, FindCoordinator, InternalTopicCreated, Partition
-from ..messages.coordinators import CoordinatorKind, CoordinatorPlace
+from ..messages.coordinators import (
+    CoordinatorKind,
+    CoordinatorPlace,
+    CoordinatorsFound,
+    CreateInternalTopic,
+    FindCoordinator,
+    InternalTopicCreated,
+)
+from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
 from ..metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS, partition_of
 from .lifecycle import BrokerLifecycle

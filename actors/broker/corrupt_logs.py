@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from ..errors import ErrorCode
 from ..events import broker as events
 from ..kernel import Context, address
-from ..messages import ReportDamage
+from ..messages.brokers import ReportDamage
 from ..metadata.follower import MetadataFollower
 from ..metadata.state import PartitionState
 from ..replication.replica import Replica

@@ -23,7 +23,8 @@ from ...storage.disk.interface import DiskFull
 from ..errors import ErrorCode
 from ..events import broker as events
 from ..kernel import Address, Context, Timer
-from ..messages import DeletedPartition, DeletePartition, DeleteRecords, Partition, RecordsDeleted
+from ..messages.delete_records import DeletedPartition, DeletePartition, DeleteRecords, RecordsDeleted
+from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica

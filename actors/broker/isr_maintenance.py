@@ -12,7 +12,8 @@ from collections.abc import Callable, Sequence
 
 from ..errors import ErrorCode
 from ..kernel import Context
-from ..messages import Partition, PartitionsAltered
+from ..messages.brokers import PartitionsAltered
+from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
 from ..metadata.state import PartitionState
 from ..replication.follower_fetches import FollowerFetches

@@ -20,7 +20,7 @@ from typing import Literal
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Context, Millis, PeriodicTimer, Timer, address, idle_interval_ms
-from ..messages import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
+from ..messages.brokers import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
 
 LOGS_PER_MS = 10
 """How many logs in the registration add one millisecond to the wait for an answer. The controller needs time for

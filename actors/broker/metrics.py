@@ -15,7 +15,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from ..kernel import Context
-from ..messages import Measure, Measured, Partition, ReplicaMeasure
+from ..messages.envelope import Partition
+from ..messages.metrics import Measure, Measured, ReplicaMeasure
 from ..metadata.image import MetadataImage
 from ..replication.replica import Replica
 from .lifecycle import BrokerLifecycle

@@ -25,7 +25,8 @@ import msgspec
 from ...storage.disk.interface import DiskFull, Generation, OutOfDescriptors, StorageError
 from ..events import broker as events
 from ..kernel import Context, address
-from ..messages import AlterReplicaState, Partition
+from ..messages.brokers import AlterReplicaState
+from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
 from ..replication.replica import Replica
 from .lifecycle import BrokerLifecycle

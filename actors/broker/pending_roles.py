@@ -25,7 +25,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ..kernel import Timer
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.image import MetadataImage
 from ..metadata.internal_topics import INTERNAL_TOPICS
 

@@ -13,7 +13,8 @@ import msgspec
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis
-from ..messages import Partition, Produced, ProducedBatch
+from ..messages.envelope import Partition
+from ..messages.produce import Produced, ProducedBatch
 
 _NONE = ErrorCode.NONE  # access to an enum member is slow
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ..kernel import Context
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.broker_configs import PRODUCER_EXPIRATION
 from ..metadata.follower import MetadataFollower
 from ..replication.replica import Replica

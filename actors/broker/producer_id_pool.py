@@ -6,7 +6,8 @@ from collections import deque
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Timer, address
-from ..messages import GiveProducerId, ProducerIdGiven, ProducerIdsReserved, ReserveProducerIds
+from ..messages.brokers import ProducerIdsReserved, ReserveProducerIds
+from ..messages.produce import GiveProducerId, ProducerIdGiven
 
 MAX_WAITING = 1000
 """How many producers may wait for a block. Further ones get LEADER_NOT_AVAILABLE and ask again."""

@@ -10,20 +10,18 @@ from collections.abc import Mapping, Sequence
 from ..controller.admin_dispatch import answer_admin_query
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message
-from ..messages import (
+from ..messages.admin import (
     ConfigsDescribed,
-    Describe,
     DescribeConfigs,
-    Described,
     DescribeLogs,
-    FetchLeadership,
-    Leadership,
     ListReassignments,
     LogDescription,
     LogsDescribed,
-    Partition,
     ReassignmentsListed,
 )
+from ..messages.describe_cluster import Describe, Described
+from ..messages.envelope import Partition
+from ..messages.leadership import FetchLeadership, Leadership
 from ..metadata.follower import MetadataFollower
 from ..metadata.service import describe, leadership
 from ..replication.replica import Replica

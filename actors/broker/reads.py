@@ -22,7 +22,7 @@ from ...storage.log.log import Log, OffsetNotInLog
 from ...storage.log.stored_records import StoredRecords
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Payload, Timer
-from ..messages import (
+from ..messages.consume import (
     EARLIEST,
     LATEST,
     NEWEST,
@@ -30,16 +30,13 @@ from ..messages import (
     Consumed,
     ConsumedPartition,
     ConsumePartition,
-    EpochEndsFound,
-    EpochQuery,
-    FindEpochEnds,
     FindOffsets,
-    FoundEpochEnd,
     FoundOffset,
     OffsetQuery,
     OffsetsFound,
-    Partition,
 )
+from ..messages.envelope import Partition
+from ..messages.epoch_ends import EpochEndsFound, EpochQuery, FindEpochEnds, FoundEpochEnd
 from ..messages.partial_reads import CheckRecords, ConsumePartly, PartlyConsumed
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica

@@ -32,7 +32,8 @@ from ...storage.log.settings import LogSettings
 from ...storage.uuids import parse_uuid
 from ..events import broker as events
 from ..kernel import Context, JobDone, Millis
-from ..messages import Partition, RecoveredReplica, TopicId
+from ..messages.brokers import RecoveredReplica
+from ..messages.envelope import Partition, TopicId
 from ..metadata.image import MetadataImage
 from ..metadata.state import PartitionState, TopicState
 from ..metadata.topic_configs import TopicConfigs

@@ -6,7 +6,7 @@ from collections.abc import Container, Mapping
 
 from ..errors import ErrorCode
 from ..kernel import Context
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
 from ..replication.replica import Replica
 from .controlled_shutdown import ControlledShutdown

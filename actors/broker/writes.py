@@ -20,7 +20,8 @@ from ...storage.log.producer_state import SequenceCheck, SequenceVerdict
 from ...storage.records.batch import BatchHeader, InvalidBatch, check_incoming
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Timer
-from ..messages import Partition, Produce, ProduceBatch, Produced, ProducedBatch
+from ..messages.envelope import Partition
+from ..messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica

@@ -18,7 +18,7 @@ from itertools import accumulate
 from ...storage.records.batch import NO_COMPRESSION, encode_batch, encode_plain_batch
 from ...storage.records.plain import PlainEncoder
 from ..kernel import Millis
-from ..messages import Partition
+from ..messages.envelope import Partition
 from .commands import Failure
 from .record_columns import Odd, RecordColumns, records_of
 

@@ -26,28 +26,24 @@ from typing import Protocol
 
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Timer, address, node_of
-from ..messages import (
+from ..messages.admin import (
     AdminDone,
+    AdminRequest,
     ConfigsDescribed,
-    CoordinatorsFound,
     CreateTopic,
     DeleteTopic,
-    Describe,
-    Described,
-    GroupsListed,
-    Leadership,
-    LeadershipUpdate,
     LogsDescribed,
-    OffsetsFound,
     PartitionsDone,
-    PeerBack,
-    PeerGone,
     ReassignmentsListed,
-    RecordsDeleted,
-    TopicId,
 )
-from ..messages.admin import AdminRequest
+from ..messages.consume import OffsetsFound
+from ..messages.coordinators import CoordinatorsFound
+from ..messages.delete_records import RecordsDeleted
+from ..messages.describe_cluster import Describe, Described
+from ..messages.envelope import PeerBack, PeerGone, TopicId
+from ..messages.group_admin import GroupsListed
 from ..messages.groups import GroupReply
+from ..messages.leadership import Leadership, LeadershipUpdate
 from .commands import (
     AlterCluster,
     AskAllCoordinators,

@@ -22,21 +22,9 @@ from collections.abc import Collection, Sequence
 from ...storage.records.batch import InvalidBatch, check_crc, iter_headers
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Timer, node_of
-from ..messages import (
-    EARLIEST,
-    LATEST,
-    Consume,
-    Consumed,
-    ConsumedPartition,
-    ConsumePartition,
-    Leadership,
-    LeadershipUpdate,
-    OffsetsFound,
-    Partition,
-    PeerBack,
-    PeerGone,
-    Reborn,
-)
+from ..messages.consume import EARLIEST, LATEST, Consume, Consumed, ConsumedPartition, ConsumePartition, OffsetsFound
+from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
+from ..messages.leadership import Leadership, LeadershipUpdate
 from .commands import (
     Assign,
     Assignment,

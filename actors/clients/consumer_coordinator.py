@@ -20,8 +20,10 @@ import msgspec
 
 from ..errors import ErrorCode
 from ..kernel import Context, Message, Timer, node_of
-from ..messages import CoordinatorsFound, FetchOffsets, GroupHeartbeatDone, OffsetsCommitted, OffsetsFetched, Partition
-from ..messages.groups import GroupReply, Plan, PlanTask
+from ..messages.coordinators import CoordinatorsFound
+from ..messages.envelope import Partition
+from ..messages.groups import GroupHeartbeatDone, GroupReply, Plan, PlanTask
+from ..messages.offsets import FetchOffsets, OffsetsCommitted, OffsetsFetched
 from .commands import (
     AskCoordinator,
     Assignment,

@@ -14,8 +14,8 @@ from collections.abc import Sequence
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, address, node_of
-from ..messages import CoordinatorsFound, FindCoordinator, Partition
-from ..messages.coordinators import CoordinatorKind
+from ..messages.coordinators import CoordinatorKind, CoordinatorsFound, FindCoordinator
+from ..messages.envelope import Partition
 from ..metadata.internal_topics import GROUP_OFFSETS, internal_topic, partition_of
 from .leadership_cache import LeadershipCache, Route
 

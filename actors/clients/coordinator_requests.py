@@ -18,8 +18,9 @@ import msgspec
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message, Millis, Timer, address, node_of
-from ..messages import CoordinatorsFound, GroupsListed, ListGroups, Partition
-from ..messages.group_admin import DeleteGroup, GroupListing
+from ..messages.coordinators import CoordinatorsFound
+from ..messages.envelope import Partition
+from ..messages.group_admin import DeleteGroup, GroupListing, GroupsListed, ListGroups
 from ..messages.groups import GroupReply
 from ..metadata.internal_topics import GROUP_OFFSETS, internal_topic
 from .commands import AskAllCoordinators, AskCoordinator, Failure, Why

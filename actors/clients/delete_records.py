@@ -13,7 +13,9 @@ from typing import Protocol
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Timer
-from ..messages import LATEST, DeletedPartition, DeletePartition, DeleteRecords, Partition, RecordsDeleted
+from ..messages.consume import LATEST
+from ..messages.delete_records import DeletedPartition, DeletePartition, DeleteRecords, RecordsDeleted
+from ..messages.envelope import Partition
 from .commands import Failure, RemoveRecords, Why
 from .leadership_cache import LeadershipCache, backoff_ms, may_appear
 from .offset_lookup import LEADERLESS_MS, OffsetLookup, OffsetLookupRequest, OffsetLookupResult

@@ -10,7 +10,8 @@ from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from ..kernel import Address, Context, Message, Timer, node_of
-from ..messages import CoordinatorsFound, Partition, PeerBack, PeerGone, Reborn
+from ..messages.coordinators import CoordinatorsFound
+from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
 from ..messages.groups import GroupReply, Plan, PlanTask
 from .commands import Close, CommitPositions, LookUpCommitted, Polled, Release, Start, Subscribe
 from .consumer import ConsumerActor, _Reader

@@ -31,9 +31,19 @@ import msgspec
 from ..errors import ErrorCode
 from ..groups.records import grouped
 from ..kernel import Context, Millis, Timer
-from ..messages import CommitOffsets, GroupHeartbeat, GroupHeartbeatDone, Partition, TopicId
-from ..messages.groups import COORDINATORS_GRACE, JOINING, LEAVING, LEAVING_FOR_A_WHILE, UNIFORM, Plan, PlanTask
-from ..messages.offsets import NewOffset
+from ..messages.envelope import Partition, TopicId
+from ..messages.groups import (
+    COORDINATORS_GRACE,
+    JOINING,
+    LEAVING,
+    LEAVING_FOR_A_WHILE,
+    UNIFORM,
+    GroupHeartbeat,
+    GroupHeartbeatDone,
+    Plan,
+    PlanTask,
+)
+from ..messages.offsets import CommitOffsets, NewOffset
 from .commands import Failure, Why
 from .coordinator_discovery import CoordinatorDiscovery
 from .leadership_cache import backoff_ms

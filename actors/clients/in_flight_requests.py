@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..kernel import Address, Millis, node_of
-from ..messages import Partition
+from ..messages.envelope import Partition
 from .accumulator import Batch
 from .commands import SendRows
 

@@ -32,18 +32,9 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Timer, address
-from ..messages import (
-    SILENCE_MS,
-    VERSION,
-    BrokerPlace,
-    FetchLeadership,
-    Leadership,
-    LeadershipUpdate,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
-)
+from ..messages.envelope import VERSION, Partition, TopicId, TopicName
+from ..messages.leadership import BrokerPlace, FetchLeadership, Leadership, LeadershipUpdate, PartitionLeader
+from ..messages.metadata import SILENCE_MS
 from .commands import Failure, Why
 
 MOST_SILENCE_MS = 4_000  # so that a client without broadcasts still learns of new leaders

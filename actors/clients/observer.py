@@ -21,19 +21,11 @@ from typing import NamedTuple, Protocol
 
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Incarnation, Message, Millis, Timer, address, node_of
-from ..messages import (
-    Describe,
-    Described,
-    EventsFetched,
-    FetchEvents,
-    Leadership,
-    LeadershipUpdate,
-    Measure,
-    Measured,
-    Partition,
-    PeerGone,
-    Reborn,
-)
+from ..messages.describe_cluster import Describe, Described
+from ..messages.envelope import Partition, PeerGone, Reborn
+from ..messages.event_feed import EventsFetched, FetchEvents
+from ..messages.leadership import Leadership, LeadershipUpdate
+from ..messages.metrics import Measure, Measured
 from .commands import Close
 from .leadership_cache import Leader, LeadershipCache
 

@@ -16,8 +16,8 @@ from collections.abc import Callable, Sequence
 
 from ..errors import ErrorCode
 from ..kernel import Context, Millis, Timer
-from ..messages import OffsetsCommitted, Partition
-from ..messages.offsets import NewOffset
+from ..messages.envelope import Partition
+from ..messages.offsets import NewOffset, OffsetsCommitted
 from .commands import Failure, Why
 from .coordinator_discovery import CoordinatorDiscovery
 from .group_member import GroupMember

@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Timer
-from ..messages import FindOffsets, FoundOffset, OffsetQuery, OffsetsFound, Partition
+from ..messages.consume import FindOffsets, FoundOffset, OffsetQuery, OffsetsFound
+from ..messages.envelope import Partition
 from .commands import Failure, Why
 from .leadership_cache import LeadershipCache, backoff_ms
 

@@ -38,7 +38,7 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Millis
-from ..messages import Partition
+from ..messages.envelope import Partition
 from .accumulator import Accumulator, Batch
 from .commands import Failure, Why
 

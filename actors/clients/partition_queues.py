@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import NamedTuple, cast
 
 from ..kernel import Context
-from ..messages import Partition, TopicName
+from ..messages.envelope import Partition, TopicName
 from .leadership_cache import LeadershipCache
 from .partition_queue import PartitionQueue
 from .partitioner import positive_hash

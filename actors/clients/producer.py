@@ -17,20 +17,9 @@ from collections.abc import Sequence
 from ...storage.limits import MAX_BATCH
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Payload, Timer, node_of
-from ..messages import (
-    GiveProducerId,
-    Leadership,
-    LeadershipUpdate,
-    Partition,
-    PeerBack,
-    PeerGone,
-    Produce,
-    ProduceBatch,
-    Produced,
-    ProducedBatch,
-    ProducerIdGiven,
-    Reborn,
-)
+from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
+from ..messages.leadership import Leadership, LeadershipUpdate
+from ..messages.produce import GiveProducerId, Produce, ProduceBatch, Produced, ProducedBatch, ProducerIdGiven
 from .accumulator import BATCH_OVERHEAD, Batch
 from .commands import Close, Failure, Flush, RecordSource, SendFrom, SendRecords, SendRows, Why
 from .in_flight_requests import IncompleteBatches, InFlightRequest, InFlightRequests, RecordsAwaitingTopic

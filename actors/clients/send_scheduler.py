@@ -31,7 +31,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..kernel import Address, Millis
-from ..messages import Partition
+from ..messages.envelope import Partition
 from .leadership_cache import LeadershipCache, Route
 from .partition_queue import PartitionQueue
 

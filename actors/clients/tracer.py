@@ -20,23 +20,12 @@ from typing import Protocol
 from ...storage.records.batch import Record, encode_batch, iter_headers
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Payload, Timer, address
-from ..messages import (
-    Consume,
-    Consumed,
-    ConsumePartition,
-    Describe,
-    Described,
-    Leadership,
-    LeadershipUpdate,
-    Measure,
-    Measured,
-    Partition,
-    PartitionDescription,
-    Produce,
-    ProduceBatch,
-    Produced,
-    ReplicaMeasure,
-)
+from ..messages.consume import Consume, Consumed, ConsumePartition
+from ..messages.describe_cluster import Describe, Described, PartitionDescription
+from ..messages.envelope import Partition
+from ..messages.leadership import Leadership, LeadershipUpdate
+from ..messages.metrics import Measure, Measured, ReplicaMeasure
+from ..messages.produce import Produce, ProduceBatch, Produced
 from .commands import ClientCommand, Close, Failure, Why
 from .leadership_cache import LeadershipCache
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from ..kernel import Context, Message
-from ..messages import (
+from ..messages.admin import (
+    AdminRequest,
     AlterConfigs,
     CreatePartitions,
     CreateTopic,
     DeleteTopic,
+    DeleteTopics,
     DescribeConfigs,
     DrainBroker,
     ElectLeaders,
@@ -15,7 +17,6 @@ from ..messages import (
     Reassign,
     RemoveBroker,
 )
-from ..messages.admin import AdminRequest, DeleteTopics
 from ..metadata.image import MetadataImage
 from .admin_requests import AdminResult, decide_once
 from .configs import alter_configs, describe_configs

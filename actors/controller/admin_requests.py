@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Context, Message
-from ..messages import TopicId
 from ..messages.admin import AdminDone, AdminRequest, ElectLeaders, PartitionOutcome, PartitionsDone, Reassign
+from ..messages.envelope import TopicId
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord, RequestDone
 from ..metadata.state import TopicState

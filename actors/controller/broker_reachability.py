@@ -14,7 +14,7 @@ as reachable.
 from __future__ import annotations
 
 from ..kernel import Incarnation, Millis
-from ..messages import BrokerHeartbeat
+from ..messages.brokers import BrokerHeartbeat
 
 NOT_REPORTED = -1
 

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ..kernel import Incarnation, Millis
-from ..messages import BrokerHeartbeat
+from ..messages.brokers import BrokerHeartbeat
 from ..metadata.image import MetadataImage
 
 

@@ -23,31 +23,22 @@ from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..events.controller import ControllerElected, ControllerResigned
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer, idle_interval_ms
-from ..messages import (
+from ..messages.admin import AdminRequest, DescribeConfigs, ListReassignments
+from ..messages.brokers import (
     AlterPartition,
     AlterReplicaState,
-    BeginEpoch,
     BrokerHeartbeat,
-    CreateInternalTopic,
-    Describe,
-    DescribeConfigs,
-    EndEpoch,
-    Fetch,
-    Fetched,
-    FetchLeadership,
-    FetchMetadata,
-    ListReassignments,
-    MetadataRange,
-    MetadataSnapshot,
-    PeerGone,
     Register,
     ReportDamage,
     ReserveProducerIds,
-    Synced,
-    Vote,
-    Voted,
 )
-from ..messages.admin import AdminRequest
+from ..messages.coordinators import CreateInternalTopic
+from ..messages.describe_cluster import Describe
+from ..messages.envelope import PeerGone
+from ..messages.leadership import FetchLeadership
+from ..messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot
+from ..messages.quorum import BeginEpoch, EndEpoch, Vote, Voted
+from ..messages.replication import Fetch, Fetched, Synced
 from ..metadata.broadcast import Publisher
 from ..metadata.codec import decode_batches
 from ..metadata.image import MetadataImage

@@ -18,7 +18,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ..errors import ErrorCode
-from ..messages import DrainBroker, RemoveBroker
+from ..messages.admin import DrainBroker, RemoveBroker
 from ..metadata.image import MetadataImage
 from ..metadata.records import BrokerDraining, BrokerRemoved, MetadataRecord
 from ..metadata.state import BrokerState, PartitionState

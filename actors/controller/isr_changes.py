@@ -14,7 +14,8 @@ from __future__ import annotations
 
 from ..errors import ErrorCode
 from ..kernel import Message
-from ..messages import AlteredPartition, AlterPartition, IsrChange, Partition, PartitionsAltered
+from ..messages.brokers import AlteredPartition, AlterPartition, IsrChange, PartitionsAltered
+from ..messages.envelope import Partition
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord, PartitionChanged
 from ..metadata.state import PartitionState

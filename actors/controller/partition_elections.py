@@ -28,7 +28,8 @@ from collections.abc import Callable, Sequence
 import msgspec
 from msgspec.structs import replace
 
-from ..messages import Partition, RecoveredReplica
+from ..messages.brokers import RecoveredReplica
+from ..messages.envelope import Partition
 from ..metadata.elr_election import choose_eligible, kept
 from ..metadata.image import MetadataImage
 from ..metadata.records import PartitionChanged

@@ -8,7 +8,7 @@ assigned twice.
 from __future__ import annotations
 
 from ..errors import ErrorCode
-from ..messages import ProducerIdsReserved, ReserveProducerIds
+from ..messages.brokers import ProducerIdsReserved, ReserveProducerIds
 from ..metadata.image import MetadataImage
 from ..metadata.records import ProducerIdsTaken
 from .isr_changes import broker_error

@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..errors import ErrorCode
-from ..messages import Partition
 from ..messages.admin import (
     MAX_PER_REQUEST,
     ListReassignments,
@@ -21,6 +20,7 @@ from ..messages.admin import (
     Reassignment,
     ReassignmentsListed,
 )
+from ..messages.envelope import Partition
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord, PartitionChanged
 from ..metadata.state import PartitionState

@@ -34,7 +34,7 @@ from ..events.controller import (
     TopicDeletedEvent,
 )
 from ..kernel import Event
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.broker_configs import ALL_BROKERS
 from ..metadata.image import MetadataImage
 from ..metadata.records import (

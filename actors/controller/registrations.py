@@ -27,16 +27,8 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Context, Incarnation, Message, Millis
-from ..messages import (
-    AlterReplicaState,
-    BrokerHeartbeat,
-    HeartbeatReply,
-    Partition,
-    PeerGone,
-    Register,
-    Registered,
-    ReportDamage,
-)
+from ..messages.brokers import AlterReplicaState, BrokerHeartbeat, HeartbeatReply, Register, Registered, ReportDamage
+from ..messages.envelope import Partition, PeerGone
 from ..metadata.image import MetadataImage
 from ..metadata.records import BrokerFenced, BrokerRegistered, BrokerStopping, BrokerUnfenced, MetadataRecord
 from .broker_reachability import BrokerReachability

@@ -26,7 +26,7 @@ from ..events.controller import (
     MetadataSnapshotWritten,
 )
 from ..kernel import Address, Context, Timer, address
-from ..messages import FetchMetadata, MetadataRange, MetadataSnapshot
+from ..messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot
 from ..metadata.image import MetadataImage, load_latest
 from ..metadata.snapshot import BadSnapshot, bases, decode_snapshot, path_of, write_snapshot
 from ..metadata.snapshot_pieces import SnapshotPieces

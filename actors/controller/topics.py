@@ -10,16 +10,9 @@ from random import Random
 from ...storage.uuids import format_uuid
 from ..errors import ErrorCode
 from ..kernel import Context, Message
-from ..messages import (
-    CreateInternalTopic,
-    CreatePartitions,
-    CreateTopic,
-    DeleteTopic,
-    InternalTopicCreated,
-    Partition,
-    TopicId,
-)
-from ..messages.admin import DeleteTopics
+from ..messages.admin import CreatePartitions, CreateTopic, DeleteTopic, DeleteTopics
+from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
+from ..messages.envelope import Partition, TopicId
 from ..metadata.image import MetadataImage
 from ..metadata.internal_topics import INTERNAL_TOPICS, internal_topic
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted

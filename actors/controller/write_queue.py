@@ -20,21 +20,16 @@ from typing import NamedTuple, Protocol
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Address, Context, JobDone, Message, Millis, Timer
-from ..messages import (
-    AdminDone,
+from ..messages.admin import AdminDone, AdminRequest, ElectLeaders, PartitionsDone, Reassign
+from ..messages.brokers import (
     AlterPartition,
-    CreateInternalTopic,
-    ElectLeaders,
-    InternalTopicCreated,
     PartitionsAltered,
-    PartitionsDone,
     ProducerIdsReserved,
-    Reassign,
     Register,
     Registered,
     ReserveProducerIds,
 )
-from ..messages.admin import AdminRequest
+from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from ..metadata.codec import encode_records
 from ..metadata.records import MetadataRecord
 from ..quorum.log import LogBase

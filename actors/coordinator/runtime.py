@@ -25,8 +25,9 @@ from typing import NamedTuple, Protocol
 from ...storage.records.batch import iter_headers
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Event, Message, Millis, Payload, Timer, address, node_of
-from ..messages import Consume, Consumed, ConsumePartition, Partition
+from ..messages.consume import Consume, Consumed, ConsumePartition
 from ..messages.coordinator_logs import AppendRecords, RecordsAppended, TermBegan
+from ..messages.envelope import Partition
 
 LOAD_BYTES = 64 << 10
 """The size of one read: some hundred records, which are applied within a few milliseconds."""

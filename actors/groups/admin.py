@@ -5,8 +5,17 @@ from __future__ import annotations
 from ..errors import ErrorCode
 from ..events.groups import GroupDeletedEvent
 from ..kernel import Address
-from ..messages import DeleteGroup, DescribeGroup, GroupDeleted, GroupDescribed
-from ..messages.group_admin import CLASSIC, CONSUMER, GroupDescription, GroupListing, MemberDescription
+from ..messages.group_admin import (
+    CLASSIC,
+    CONSUMER,
+    DeleteGroup,
+    DescribeGroup,
+    GroupDeleted,
+    GroupDescribed,
+    GroupDescription,
+    GroupListing,
+    MemberDescription,
+)
 from ..messages.groups import TopicPartitions
 from .consumer_protocol import CONSUMER_PROTOCOL, assigned_partitions, subscribed_topics
 from .coordinator_result import CoordinatorResult, GroupRequestRefused

@@ -5,9 +5,9 @@ from __future__ import annotations
 from ...storage.uuids import format_uuid
 from ..errors import ErrorCode
 from ..kernel import Context
-from ..messages import ClassicHeartbeat, CommitOffsets, JoinGroup, SyncGroup
-from ..messages.classic_groups import LeavingMember
+from ..messages.classic_groups import ClassicHeartbeat, JoinGroup, LeavingMember, SyncGroup
 from ..messages.groups import GroupRequest
+from ..messages.offsets import CommitOffsets
 from .classic_group import ClassicGroup, ClassicState, LiveMember
 from .coordinator_result import MAX_MEMBER_BYTES, MAX_NAME, GroupRequestRefused
 from .records import Member

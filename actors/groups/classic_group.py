@@ -26,8 +26,7 @@ from typing import NamedTuple
 import msgspec
 
 from ..kernel import Address
-from ..messages import JoinGroup, SyncGroup
-from ..messages.classic_groups import JoinedMember, JoinProtocol
+from ..messages.classic_groups import JoinedMember, JoinGroup, JoinProtocol, SyncGroup
 from .records import ClassicMember, ClassicValue
 
 

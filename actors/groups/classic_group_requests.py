@@ -25,7 +25,7 @@ from ..coordinator.deadlines import Deadlines
 from ..errors import ErrorCode
 from ..events.groups import GroupAssigned, MemberGone, MemberJoined
 from ..kernel import Address, Context, Event, Millis, node_of
-from ..messages import (
+from ..messages.classic_groups import (
     ClassicHeartbeat,
     ClassicHeartbeatDone,
     GroupJoined,
@@ -33,9 +33,9 @@ from ..messages import (
     GroupSynced,
     JoinGroup,
     LeaveGroup,
+    MemberLeft,
     SyncGroup,
 )
-from ..messages.classic_groups import MemberLeft
 from ..messages.groups import COORDINATORS_GRACE, GroupReply, GroupRequest
 from .classic_checks import (
     check_generation,

@@ -30,9 +30,17 @@ from msgspec.structs import replace
 
 from ..errors import ErrorCode
 from ..kernel import Millis
-from ..messages import GroupHeartbeat
 from ..messages.envelope import Partition, TopicName
-from ..messages.groups import AT_LEADER, JOINING, LEAVING_FOR_A_WHILE, UNIFORM, Plan, PlanMember, PlanTask
+from ..messages.groups import (
+    AT_LEADER,
+    JOINING,
+    LEAVING_FOR_A_WHILE,
+    UNIFORM,
+    GroupHeartbeat,
+    Plan,
+    PlanMember,
+    PlanTask,
+)
 from .assignors import ASSIGNORS, Applicant, Shares, plan_problem, uniform
 from .coordinator_result import MAX_MEMBER_BYTES, GroupRequestRefused
 from .overlay import Overlay

@@ -36,9 +36,18 @@ from ..coordinator.deadlines import Deadlines
 from ..errors import ErrorCode
 from ..events.groups import GroupAssigned, GroupSettled, MemberGone, MemberJoined, PlanRefused
 from ..kernel import Address, Context, Event, Millis
-from ..messages import GroupHeartbeat, GroupHeartbeatDone
 from ..messages.envelope import Partition
-from ..messages.groups import AT_LEADER, COORDINATORS_GRACE, JOINING, LEAVING, LEAVING_FOR_A_WHILE, UNIFORM, GroupReply
+from ..messages.groups import (
+    AT_LEADER,
+    COORDINATORS_GRACE,
+    JOINING,
+    LEAVING,
+    LEAVING_FOR_A_WHILE,
+    UNIFORM,
+    GroupHeartbeat,
+    GroupHeartbeatDone,
+    GroupReply,
+)
 from .consumer_group_draft import PLAN_MS, ConsumerGroupDraft, ReportedOwnership, names_of
 from .coordinator_result import MAX_NAME, CoordinatorResult, CoordinatorShard, GroupRequestRefused, refusal
 from .member_sessions import MemberSessions, Place

@@ -7,29 +7,26 @@ from typing import NamedTuple, Protocol
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Event
-from ..messages import (
+from ..messages.classic_groups import (
     ClassicHeartbeat,
     ClassicHeartbeatDone,
-    CommitOffsets,
-    DeleteGroup,
-    DeleteOffsets,
-    DescribeGroup,
-    FetchOffsets,
-    GroupDeleted,
-    GroupDescribed,
-    GroupHeartbeat,
-    GroupHeartbeatDone,
     GroupJoined,
     GroupLeft,
     GroupSynced,
     JoinGroup,
     LeaveGroup,
+    SyncGroup,
+)
+from ..messages.group_admin import DeleteGroup, DescribeGroup, GroupDeleted, GroupDescribed
+from ..messages.groups import GroupHeartbeat, GroupHeartbeatDone, GroupReply, GroupRequest
+from ..messages.offsets import (
+    CommitOffsets,
+    DeleteOffsets,
+    FetchOffsets,
     OffsetsCommitted,
     OffsetsDeleted,
     OffsetsFetched,
-    SyncGroup,
 )
-from ..messages.groups import GroupReply, GroupRequest
 from .records import Entry
 from .state import Group
 from .topics import Topics

@@ -16,23 +16,12 @@ from ..coordinator.deadlines import Deadlines
 from ..coordinator.runtime import CoordinatorRuntime, DeferredReply
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Event, Millis
-from ..messages import (
-    ClassicHeartbeat,
-    CommitOffsets,
-    DeleteGroup,
-    DeleteOffsets,
-    DescribeGroup,
-    FetchOffsets,
-    GroupHeartbeat,
-    JoinGroup,
-    LeaveGroup,
-    OffsetsCommitted,
-    SyncGroup,
-)
+from ..messages.classic_groups import ClassicHeartbeat, JoinGroup, LeaveGroup, SyncGroup
 from ..messages.coordinator_logs import TermBegan
 from ..messages.envelope import TopicId
-from ..messages.group_admin import GroupListing
-from ..messages.groups import GroupReply, GroupRequest
+from ..messages.group_admin import DeleteGroup, DescribeGroup, GroupListing
+from ..messages.groups import GroupHeartbeat, GroupReply, GroupRequest
+from ..messages.offsets import CommitOffsets, DeleteOffsets, FetchOffsets, OffsetsCommitted
 from ..time_keeper import TimeChange
 from .admin import delete_group, describe, listing, state_of
 from .classic_checks import check_commit

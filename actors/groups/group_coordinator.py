@@ -23,9 +23,10 @@ from ..coordinator.runtime import LoadTimer
 from ..errors import ErrorCode
 from ..events.groups import CoordinatorFailed, CoordinatorLeft, CoordinatorLoaded
 from ..kernel import Actor, Address, Context, Message, Millis, Timer, node_of
-from ..messages import Consumed, GroupsListed, ListGroups, Partition
+from ..messages.consume import Consumed
 from ..messages.coordinator_logs import Committed, LeaseRenewed, RecordsAppended, TermBegan, TermEnded, TopicsMoved
-from ..messages.envelope import RouteGone
+from ..messages.envelope import Partition, RouteGone
+from ..messages.group_admin import GroupsListed, ListGroups
 from ..messages.groups import GroupRequest
 from ..metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ..time_keeper import TimeChange

@@ -19,19 +19,18 @@ from msgspec.structs import replace
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context
-from ..messages import (
+from ..messages.classic_groups import (
     ClassicHeartbeat,
     ClassicHeartbeatDone,
-    GroupHeartbeat,
     GroupJoined,
     GroupLeft,
     GroupSynced,
     JoinGroup,
     LeaveGroup,
+    MemberLeft,
     SyncGroup,
 )
-from ..messages.classic_groups import MemberLeft
-from ..messages.groups import JOINING, GroupReply, GroupRequest
+from ..messages.groups import JOINING, GroupHeartbeat, GroupReply, GroupRequest
 from .classic_checks import (
     check_instance,
     check_join,

@@ -16,9 +16,19 @@ from collections.abc import Mapping
 
 from ..errors import ErrorCode
 from ..kernel import Address, Millis
-from ..messages import CommitOffsets, DeleteOffsets, FetchOffsets, OffsetsCommitted, OffsetsDeleted, OffsetsFetched
 from ..messages.envelope import Partition, TopicId
-from ..messages.offsets import MAX_OFFSET_METADATA, CommittedOffset, NewOffset, OffsetOutcome
+from ..messages.offsets import (
+    MAX_OFFSET_METADATA,
+    CommitOffsets,
+    CommittedOffset,
+    DeleteOffsets,
+    FetchOffsets,
+    NewOffset,
+    OffsetOutcome,
+    OffsetsCommitted,
+    OffsetsDeleted,
+    OffsetsFetched,
+)
 from .classic_checks import mixed_member
 from .consumer_protocol import CONSUMER_PROTOCOL, subscribed_topics
 from .coordinator_result import CoordinatorResult, GroupRequestRefused

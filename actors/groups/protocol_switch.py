@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from ..errors import ErrorCode
 from ..events.groups import GroupConverted
 from ..kernel import Address, Context
-from ..messages import ClassicHeartbeat, GroupHeartbeat
+from ..messages.classic_groups import ClassicHeartbeat
 from ..messages.group_admin import CLASSIC, CONSUMER
-from ..messages.groups import GroupRequest
+from ..messages.groups import GroupHeartbeat, GroupRequest
 from .classic_checks import mixed_member, rebalancing
 from .classic_group import ClassicGroup
 from .classic_group_requests import ClassicGroupRequests

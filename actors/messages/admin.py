@@ -1,4 +1,4 @@
-"""Messages for administration: topics, configs, reassignments, elections and logs. Part of `messages`.
+"""Messages for administration: topics, configs, reassignments, elections and logs.
 
 Every change is an `AdminRequest`, which goes to the active controller. The controller remembers its answer for 10
 minutes by (client incarnation, id). So a client may repeat a request with the same id, for example after a lost answer.
@@ -12,7 +12,7 @@ from enum import IntEnum
 from typing import Literal
 
 from ..errors import ErrorCode
-from ..kernel import Incarnation, Message
+from ..kernel import Incarnation, Message, Sender
 from .envelope import Part, Partition, TopicId
 
 MAX_PER_REQUEST = 10_000
@@ -28,6 +28,8 @@ class AdminRequest(Message, frozen=True):
 
 class AdminDone(Message, frozen=True):
     """The result of an admin request, sent after the commit. `reason` is a sentence for people."""
+
+    sent_by = Sender.CONTROLLER
 
     id: int
     error: ErrorCode
@@ -53,6 +55,8 @@ class PartitionsDone(Message, frozen=True):
     If the request was for all partitions, the answer lists only those that the controller has changed.
     """
 
+    sent_by = Sender.CONTROLLER
+
     id: int
     error: ErrorCode
     reason: str = ""
@@ -70,6 +74,8 @@ class CreateTopic(AdminRequest, frozen=True):
     `assignments` can name the replicas of each partition, the preferred leader first; then both numbers must be -1.
     """
 
+    sent_by = Sender.CLIENT
+
     name: str
     partitions: int = -1
     replication: int = -1
@@ -82,11 +88,15 @@ class CreateTopic(AdminRequest, frozen=True):
 class DeleteTopics(AdminRequest, frozen=True):
     """Deletes all of these topics in one decision, or none if one cannot be deleted. The answer is `AdminDone`."""
 
+    sent_by = Sender.CLIENT
+
     topics: list[TopicId]
 
 
 class DeleteTopic(AdminRequest, frozen=True):
     """Deletes a topic by its name, or by its id if the name is empty. The answer is `AdminDone`."""
+
+    sent_by = Sender.CLIENT
 
     name: str
     topic_id: TopicId = TopicId("")
@@ -97,6 +107,8 @@ class CreatePartitions(AdminRequest, frozen=True):
 
     `assignments` can name the replicas of each new partition. If it is empty, the controller selects them.
     """
+
+    sent_by = Sender.CLIENT
 
     name: str
     total: int
@@ -138,6 +150,8 @@ class AlterConfigs(AdminRequest, frozen=True):
     request (Kafka's older AlterConfigs).
     """
 
+    sent_by = Sender.CLIENT
+
     kind: ConfigKind
     name: str
     changes: list[ConfigChange]
@@ -155,6 +169,8 @@ class ConfigResource(Part, frozen=True):
 
 class DescribeConfigs(Message, frozen=True):
     """Asks for the effective configs and their sources. The answer is `ConfigsDescribed`."""
+
+    sent_by = Sender.CLIENT
 
     id: int
     resources: list[ConfigResource]
@@ -196,6 +212,8 @@ class ConfigDescription(Part, frozen=True):
 class ConfigsDescribed(Message, frozen=True):
     """The answer to `DescribeConfigs`, at metadata offset `offset`. The resources are in the order of the request."""
 
+    sent_by = Sender.NODE
+
     id: int
     error: ErrorCode
     offset: int = -1
@@ -220,11 +238,15 @@ class Reassign(AdminRequest, frozen=True):
     that this has started, or was cancelled. Another target for the same partition replaces the first one.
     """
 
+    sent_by = Sender.CLIENT
+
     targets: list[PartitionTarget]
 
 
 class ListReassignments(Message, frozen=True):
     """Asks which of these partitions are being reassigned (None: of all). The answer is `ReassignmentsListed`."""
+
+    sent_by = Sender.CLIENT
 
     id: int
     partitions: list[tuple[str, int]] | None = None
@@ -246,6 +268,8 @@ class Reassignment(Part, frozen=True):
 class ReassignmentsListed(Message, frozen=True):
     """The answer to `ListReassignments`, at metadata offset `offset`."""
 
+    sent_by = Sender.NODE
+
     id: int
     error: ErrorCode
     offset: int = -1
@@ -261,6 +285,8 @@ class ElectLeaders(AdminRequest, frozen=True):
     replica has the most records.
     """
 
+    sent_by = Sender.CLIENT
+
     partitions: list[tuple[str, int]] | None = None
     unclean: bool = False
     leaders: list[tuple[str, int, int]] = []
@@ -271,6 +297,8 @@ class DrainBroker(AdminRequest, frozen=True):
     `AdminDone`.
     """
 
+    sent_by = Sender.CLIENT
+
     broker: int
     cancel: bool = False
 
@@ -280,11 +308,15 @@ class RemoveBroker(AdminRequest, frozen=True):
     `AdminDone`.
     """
 
+    sent_by = Sender.CLIENT
+
     broker: int
 
 
 class DescribeLogs(Message, frozen=True):
     """Asks one broker for the state of its logs for these partitions (None: all). The answer is `LogsDescribed`."""
+
+    sent_by = Sender.CLIENT
 
     id: int
     partitions: list[Partition] | None = None
@@ -309,6 +341,8 @@ class LogDescription(Part, frozen=True):
 
 class LogsDescribed(Message, frozen=True):
     """The answer to `DescribeLogs`. A requested partition that is not listed has no replica on this broker."""
+
+    sent_by = Sender.BROKER
 
     id: int
     error: ErrorCode

@@ -1,4 +1,4 @@
-"""Kafka's classic group protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup. Part of `messages`.
+"""Kafka's classic group protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
 
 The members of the group compute the assignment themselves. First all members join. The coordinator chooses one of them
 as leader, and a protocol that all members support. The leader computes the assignment, and each member gets its part
@@ -7,6 +7,7 @@ so the Kafka listener translates only the encoding.
 """
 
 from ..errors import ErrorCode
+from ..kernel import Sender
 from .envelope import Part
 from .groups import GroupReply, GroupRequest
 
@@ -24,6 +25,8 @@ class JoinGroup(GroupRequest, frozen=True):
     `protocols` is in the order of preference. `needs_id`: a member without an id first gets one with the error
     MEMBER_ID_REQUIRED, and then joins with it (KIP-394). `skips`: the client supports `skip_assignment` (KIP-814).
     """
+
+    sent_by = Sender.CLIENT
 
     member: str
     session_timeout_ms: int
@@ -52,6 +55,8 @@ class GroupJoined(GroupReply, frozen=True):
     unless `skip_assignment` is set.
     """
 
+    sent_by = Sender.BROKER
+
     member: str = ""
     generation: int = -1
     protocol_type: str = ""
@@ -73,6 +78,8 @@ class SyncGroup(GroupRequest, frozen=True):
     the list is empty.
     """
 
+    sent_by = Sender.CLIENT
+
     member: str
     generation: int
     instance: str = ""
@@ -84,6 +91,8 @@ class SyncGroup(GroupRequest, frozen=True):
 class GroupSynced(GroupReply, frozen=True):
     """The answer to `SyncGroup`: the member's assignment. After REBALANCE_IN_PROGRESS, the member joins again."""
 
+    sent_by = Sender.BROKER
+
     protocol_type: str = ""
     protocol: str = ""
     assignment: bytes = b""
@@ -91,6 +100,8 @@ class GroupSynced(GroupReply, frozen=True):
 
 class ClassicHeartbeat(GroupRequest, frozen=True):
     """A heartbeat of a member in the classic protocol."""
+
+    sent_by = Sender.CLIENT
 
     member: str
     generation: int
@@ -101,6 +112,8 @@ class ClassicHeartbeatDone(GroupReply, frozen=True):
     """The answer to `ClassicHeartbeat`. After REBALANCE_IN_PROGRESS, the member joins again. UNKNOWN_MEMBER_ID,
     ILLEGAL_GENERATION and FENCED_INSTANCE_ID mean that it is not a member any more.
     """
+
+    sent_by = Sender.BROKER
 
 
 class LeavingMember(Part, frozen=True):
@@ -113,6 +126,8 @@ class LeavingMember(Part, frozen=True):
 
 class LeaveGroup(GroupRequest, frozen=True):
     """Removes these members from the group."""
+
+    sent_by = Sender.CLIENT
 
     members: list[LeavingMember]
 
@@ -127,5 +142,7 @@ class MemberLeft(Part, frozen=True):
 
 class GroupLeft(GroupReply, frozen=True):
     """The answer to `LeaveGroup`, with one result per member in the same order."""
+
+    sent_by = Sender.BROKER
 
     members: list[MemberLeft] = []

@@ -11,15 +11,16 @@ These messages must not come from another process, so they are not listed in `me
 """
 
 from ..errors import ErrorCode
-from ..kernel import Message, Millis, Payload
-from . import TopicName
-from .envelope import Partition, TopicId
+from ..kernel import Message, Millis, Payload, Sender
+from .envelope import Partition, TopicId, TopicName
 
 
 class TermBegan(Message, frozen=True):
     """This broker has become the leader of a partition of an internal topic. Records below `end` are from earlier
     leader epochs.
     """
+
+    sent_by = Sender.LOCAL
 
     topic: str
     partition: Partition
@@ -33,12 +34,16 @@ class TermEnded(Message, frozen=True):
     records are committed.
     """
 
+    sent_by = Sender.LOCAL
+
     partition: Partition
     leader_epoch: int
 
 
 class Committed(Message, frozen=True):
     """The high watermark of a partition of an internal topic has moved."""
+
+    sent_by = Sender.LOCAL
 
     partition: Partition
     leader_epoch: int
@@ -48,6 +53,8 @@ class Committed(Message, frozen=True):
 class LeaseRenewed(Message, frozen=True):
     """The broker has renewed its lease. It may serve requests until this time, on the node's monotonic clock."""
 
+    sent_by = Sender.LOCAL
+
     until: Millis
 
 
@@ -55,6 +62,8 @@ class TopicsMoved(Message, frozen=True):
     """Topics were created, extended or deleted, up to metadata offset `end`. With `whole`, `topics` lists all topics
     that exist.
     """
+
+    sent_by = Sender.LOCAL
 
     end: int
     whole: bool
@@ -64,6 +73,8 @@ class TopicsMoved(Message, frozen=True):
 
 class AppendRecords(Message, frozen=True):
     """Appends this batch, if the broker still leads in exactly this leader epoch."""
+
+    sent_by = Sender.LOCAL
 
     id: int
     partition: Partition
@@ -79,6 +90,8 @@ class RecordsAppended(Message, frozen=True):
     NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR and MESSAGE_TOO_LARGE, this batch cannot be written, but the broker is
     still the leader.
     """
+
+    sent_by = Sender.LOCAL
 
     id: int
     partition: Partition

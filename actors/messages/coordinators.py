@@ -1,4 +1,4 @@
-"""Messages to find a coordinator, and to create the topic that stores its state. Part of `messages`.
+"""Messages to find a coordinator, and to create the topic that stores its state.
 
 The name of a group or transactional id determines the partition that stores its state (`internal_topics`). The leader
 of this partition is the coordinator. So a client that follows the leadership digest can find the coordinator itself,
@@ -8,7 +8,7 @@ once the topic exists. `FindCoordinator` is for other clients, and for the first
 from enum import IntEnum
 
 from ..errors import ErrorCode
-from ..kernel import Message
+from ..kernel import Message, Sender
 from .envelope import Part, TopicId
 
 
@@ -25,6 +25,8 @@ class FindCoordinator(Message, frozen=True):
     If the topic for their state does not exist, the broker has it created, and answers within `MAX_WAIT_MS`
     (`coordinator_lookup`).
     """
+
+    sent_by = Sender.CLIENT
 
     id: int
     kind: CoordinatorKind
@@ -49,12 +51,16 @@ class CoordinatorPlace(Part, frozen=True):
 class CoordinatorsFound(Message, frozen=True):
     """The answer to `FindCoordinator`, with one entry per key in the same order."""
 
+    sent_by = Sender.BROKER
+
     id: int
     places: list[CoordinatorPlace]
 
 
 class CreateInternalTopic(Message, frozen=True):
     """A broker asks the active controller to create an internal topic. A repeated request has no further effect."""
+
+    sent_by = Sender.BROKER
 
     id: int
     broker: int
@@ -64,6 +70,8 @@ class CreateInternalTopic(Message, frozen=True):
 
 class InternalTopicCreated(Message, frozen=True):
     """The answer to `CreateInternalTopic`: the topic exists, or an error, after which the broker asks again."""
+
+    sent_by = Sender.CONTROLLER
 
     id: int
     error: ErrorCode

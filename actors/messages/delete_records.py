@@ -1,7 +1,7 @@
 """Deletes records below an offset (Kafka's DeleteRecords). The request goes to the leader of the partition."""
 
 from ..errors import ErrorCode
-from ..kernel import Message
+from ..kernel import Message, Sender
 from .envelope import Part, Partition
 
 
@@ -17,6 +17,8 @@ class DeleteRecords(Message, frozen=True):
     """Deletes records. The leader answers for each partition when all running replicas have deleted them, or after
     `timeout_ms`.
     """
+
+    sent_by = Sender.CLIENT
 
     id: int
     timeout_ms: int
@@ -38,6 +40,8 @@ class DeletedPartition(Part, frozen=True):
 
 class RecordsDeleted(Message, frozen=True):
     """The answer to `DeleteRecords`. The results of one request may come in several messages."""
+
+    sent_by = Sender.BROKER
 
     id: int
     partitions: list[DeletedPartition]

@@ -1,12 +1,14 @@
-"""The description of a cluster: `Describe` and its answer. Part of `messages`."""
+"""The description of a cluster: `Describe` and its answer."""
 
 from ..errors import ErrorCode
-from ..kernel import Message
+from ..kernel import Message, Sender
 from .envelope import Part, TopicId
 
 
 class Describe(Message, frozen=True):
     """Asks any broker to describe brokers, topics and partitions. `names` selects topics; None: all."""
+
+    sent_by = Sender.CLIENT
 
     id: int
     names: list[str] | None = None
@@ -54,6 +56,8 @@ class TopicDescription(Part, frozen=True):
 
 class Described(Message, frozen=True):
     """The answer to `Describe`, at metadata offset `offset`."""
+
+    sent_by = Sender.NODE
 
     id: int
     error: ErrorCode

@@ -5,7 +5,7 @@ from typing import NamedTuple, NewType
 import msgspec
 
 from ... import __version__
-from ..kernel import Incarnation, Message
+from ..kernel import Incarnation, Message, Sender
 
 TopicId = NewType("TopicId", str)  # 22 characters: a UUID in base64url, in Kafka's format
 
@@ -55,6 +55,8 @@ class Reborn(Message, frozen=True):
     process.
     """
 
+    sent_by = Sender.CLIENT
+
 
 class PeerGone(Message, frozen=True):
     """Local only: the connection to `node` has closed, and no process listens there any more. This report may be late,
@@ -62,6 +64,8 @@ class PeerGone(Message, frozen=True):
 
     `disconnected_at` is the time of the disconnection on this node's monotonic clock; -1: not known.
     """
+
+    sent_by = Sender.LOCAL
 
     node: str
     incarnation: Incarnation
@@ -75,6 +79,8 @@ class PeerBack(Message, frozen=True):
     This report may be late, false or missing, so only actions that may be repeated should follow from it.
     """
 
+    sent_by = Sender.LOCAL
+
     node: str
 
 
@@ -84,5 +90,7 @@ class RouteGone(Message, frozen=True):
     The client may have failed, or may return on another connection. Like `PeerGone`, this report may be late, false or
     missing.
     """
+
+    sent_by = Sender.LOCAL
 
     route: str

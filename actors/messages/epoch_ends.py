@@ -1,9 +1,9 @@
 """Messages to find where leader epochs ended. A consumer uses them to detect that records it has read were truncated
-(KIP-320). Part of `messages`.
+(KIP-320).
 """
 
 from ..errors import ErrorCode
-from ..kernel import Message
+from ..kernel import Message, Sender
 from .envelope import Part, Partition
 
 
@@ -17,6 +17,8 @@ class EpochQuery(Part, frozen=True):
 
 class FindEpochEnds(Message, frozen=True):
     """Asks the leader of the partitions for the ends of leader epochs (Kafka's OffsetForLeaderEpoch)."""
+
+    sent_by = Sender.CLIENT
 
     id: int
     queries: list[EpochQuery]
@@ -35,6 +37,8 @@ class FoundEpochEnd(Part, frozen=True):
 
 class EpochEndsFound(Message, frozen=True):
     """The answer to `FindEpochEnds`, with one entry per query in the same order."""
+
+    sent_by = Sender.BROKER
 
     id: int
     ends: list[FoundEpochEnd]

@@ -1,6 +1,6 @@
-"""Messages to read the events of a node from outside: `FetchEvents` and its answer. Part of `messages`."""
+"""Messages to read the events of a node from outside: `FetchEvents` and its answer."""
 
-from ..kernel import Incarnation, Message
+from ..kernel import Incarnation, Message, Sender
 
 
 class FetchEvents(Message, frozen=True):
@@ -10,6 +10,8 @@ class FetchEvents(Message, frozen=True):
     runs now, or `after` is -1, the answer starts with the oldest event that the node remembers, including events of
     earlier processes.
     """
+
+    sent_by = Sender.CLIENT
 
     id: int
     life: Incarnation = Incarnation(0)
@@ -22,6 +24,8 @@ class EventsFetched(Message, frozen=True):
 
     If `first` is greater than `after` + 1, the node has already discarded the events in between.
     """
+
+    sent_by = Sender.NODE
 
     id: int
     life: Incarnation

@@ -1,10 +1,10 @@
-"""Messages to list, describe and delete groups. Part of `messages`.
+"""Messages to list, describe and delete groups.
 
 A coordinator knows only the groups of the partitions that it leads, so a client sends `ListGroups` to every broker.
 """
 
 from ..errors import ErrorCode
-from ..kernel import Message
+from ..kernel import Message, Sender
 from .envelope import Part
 from .groups import GroupReply, GroupRequest, TopicPartitions
 
@@ -14,6 +14,8 @@ CLASSIC = "classic"
 
 class ListGroups(Message, frozen=True):
     """Asks for the groups that this broker coordinates, filtered by state and kind (empty: no filter)."""
+
+    sent_by = Sender.CLIENT
 
     id: int
     states: list[str] = []
@@ -36,6 +38,8 @@ class GroupsListed(Message, frozen=True):
     being loaded.
     """
 
+    sent_by = Sender.BROKER
+
     id: int
     error: ErrorCode
     groups: list[GroupListing] = []
@@ -44,6 +48,8 @@ class GroupsListed(Message, frozen=True):
 
 class DescribeGroup(GroupRequest, frozen=True):
     """Asks for the description of one group. It does not include the committed offsets."""
+
+    sent_by = Sender.CLIENT
 
 
 class MemberDescription(Part, frozen=True):
@@ -88,12 +94,18 @@ class GroupDescription(Part, frozen=True):
 class GroupDescribed(GroupReply, frozen=True):
     """The answer to `DescribeGroup`. `description` is None after GROUP_ID_NOT_FOUND."""
 
+    sent_by = Sender.BROKER
+
     description: GroupDescription | None = None
 
 
 class DeleteGroup(GroupRequest, frozen=True):
     """Deletes a group with its offsets. The error is NON_EMPTY_GROUP while it has members."""
 
+    sent_by = Sender.CLIENT
+
 
 class GroupDeleted(GroupReply, frozen=True):
     """The answer to `DeleteGroup`."""
+
+    sent_by = Sender.BROKER

@@ -1,4 +1,4 @@
-"""The heartbeat protocol of consumer groups, modelled on KIP-848. Part of `messages`.
+"""The heartbeat protocol of consumer groups, modelled on KIP-848.
 
 One kind of request does everything. A member's heartbeat contains its subscription and the partitions that it owns. The
 answer contains the partitions that it shall own. A new partition in an answer belongs to the member from that moment
@@ -19,7 +19,7 @@ this heartbeat.
 """
 
 from ..errors import ErrorCode
-from ..kernel import Message
+from ..kernel import Message, Sender
 from .envelope import Part, TopicId, TopicName
 
 JOINING = 0
@@ -106,6 +106,8 @@ class GroupHeartbeat(GroupRequest, frozen=True):
     - `heard`: the sequence of the newest answered heartbeat, so that the coordinator can repeat a lost answer at once.
     """
 
+    sent_by = Sender.CLIENT
+
     member: str
     member_epoch: int
     sequence: int = -1
@@ -135,6 +137,8 @@ class GroupHeartbeatDone(GroupReply, frozen=True):
     - UNRELEASED_INSTANCE_ID: another member with the same static name is still active.
     - Other errors are reported to the application.
     """
+
+    sent_by = Sender.BROKER
 
     member: str = ""
     member_epoch: int = -1

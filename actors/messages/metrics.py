@@ -1,6 +1,6 @@
-"""Messages to read the metrics of a broker: `Measure` and its answer. Part of `messages`."""
+"""Messages to read the metrics of a broker: `Measure` and its answer."""
 
-from ..kernel import Incarnation, Message
+from ..kernel import Incarnation, Message, Sender
 from .envelope import Part, Partition
 
 
@@ -11,6 +11,8 @@ class Measure(Message, frozen=True):
     restarted, the new answer contains all replicas. `partitions` selects replicas, changed or not; `since` is then
     ignored.
     """
+
+    sent_by = Sender.CLIENT
 
     id: int
     life: Incarnation = Incarnation(0)
@@ -45,6 +47,8 @@ class Measured(Message, frozen=True):
     `state` is recovering, registering, running or stopping. `controller_epoch` and `metadata_offset` are those of the
     metadata that the broker has applied. `wall` is the time on the broker's wall clock.
     """
+
+    sent_by = Sender.BROKER
 
     id: int
     broker: int

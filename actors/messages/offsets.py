@@ -1,6 +1,7 @@
-"""Messages for the committed offsets of a group. Part of `messages`."""
+"""Messages for the committed offsets of a group."""
 
 from ..errors import ErrorCode
+from ..kernel import Sender
 from .envelope import Part, Partition
 from .groups import GroupReply, GroupRequest
 
@@ -30,6 +31,8 @@ class CommitOffsets(GroupRequest, frozen=True):
     `GroupHeartbeat`.
     """
 
+    sent_by = Sender.CLIENT
+
     member: str
     epoch: int
     offsets: list[NewOffset]
@@ -54,11 +57,15 @@ class OffsetsCommitted(GroupReply, frozen=True):
     other members.
     """
 
+    sent_by = Sender.BROKER
+
     partitions: list[OffsetOutcome] = []
 
 
 class FetchOffsets(GroupRequest, frozen=True):
     """Asks for the committed offsets of these partitions (None: all). A member may add its id and epoch."""
+
+    sent_by = Sender.CLIENT
 
     partitions: list[Partition] | None = None
     member: str = ""
@@ -79,16 +86,22 @@ class CommittedOffset(Part, frozen=True):
 class OffsetsFetched(GroupReply, frozen=True):
     """The answer to `FetchOffsets`. For an unknown group it is empty, which is not an error."""
 
+    sent_by = Sender.BROKER
+
     offsets: list[CommittedOffset] = []
 
 
 class DeleteOffsets(GroupRequest, frozen=True):
     """Deletes committed offsets. The error is GROUP_SUBSCRIBED_TO_TOPIC while a member reads the topic."""
 
+    sent_by = Sender.CLIENT
+
     partitions: list[Partition]
 
 
 class OffsetsDeleted(GroupReply, frozen=True):
     """The answer to `DeleteOffsets`, with one result per partition unless the whole request failed."""
+
+    sent_by = Sender.BROKER
 
     partitions: list[OffsetOutcome] = []

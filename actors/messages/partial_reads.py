@@ -1,12 +1,12 @@
-"""Reads in which a part of the records stays in the log until the client takes them. Part of `messages`.
+"""Reads in which a part of the records stays in the log until the client takes them.
 
 These messages are used only between the actors and the listeners of one process. They cannot be sent to another node,
 and the codec refuses them when they come from outside.
 """
 
 from ...storage.log.stored_records import StoredRecords
-from ..kernel import Message
-from . import Consume, ConsumedPartition
+from ..kernel import Message, Sender
+from .consume import Consume, ConsumedPartition
 
 
 class ConsumePartly(Consume, frozen=True):
@@ -15,6 +15,8 @@ class ConsumePartly(Consume, frozen=True):
 
     All partitions together have at most a quarter more than `read_bytes` in memory. A delayed read may get less.
     """
+
+    sent_by = Sender.LOCAL
 
     read_bytes: int = 0
 
@@ -29,6 +31,8 @@ class PartlyConsumed(ConsumedPartition, frozen=True):
 
 class CheckRecords(Message, frozen=True):
     """Asks the broker to check a log for damage, because its records could not be read."""
+
+    sent_by = Sender.LOCAL
 
     log: str
     offset: int

@@ -18,17 +18,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..kernel import Context, Payload
-from ..messages import (
-    TOPIC_LEADERSHIP,
-    TOPIC_METADATA,
-    BrokerPlace,
-    LeadershipUpdate,
-    MetadataUpdate,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
-)
+from ..messages.envelope import Partition, TopicId, TopicName
+from ..messages.leadership import TOPIC_LEADERSHIP, BrokerPlace, LeadershipUpdate, PartitionLeader
+from ..messages.metadata import TOPIC_METADATA, MetadataUpdate
 from .image import MetadataImage
 from .records import BrokerRegistered, MetadataRecord, PartitionChanged, PartitionCreated, TopicDeleted
 

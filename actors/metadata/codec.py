@@ -14,45 +14,9 @@ import msgspec
 
 from ...storage.disk.interface import Buffer
 from ...storage.records.batch import InvalidBatch, Record, check_crc, decode_batch, encode_batch, iter_headers
-from .records import (
-    LEVEL,
-    BrokerDraining,
-    BrokerFenced,
-    BrokerRegistered,
-    BrokerRemoved,
-    BrokersConfigured,
-    BrokerStopping,
-    BrokerUnfenced,
-    ClusterDefaults,
-    LeaderChanged,
-    MetadataRecord,
-    PartitionChanged,
-    PartitionCreated,
-    ProducerIdsTaken,
-    RequestDone,
-    TopicConfigured,
-    TopicCreated,
-    TopicDeleted,
-)
+from .records import LEVEL, LeaderChanged, MetadataRecord
 
-RECORDS: tuple[type[MetadataRecord], ...] = (
-    LeaderChanged,
-    ClusterDefaults,
-    BrokerRegistered,
-    BrokerFenced,
-    BrokerUnfenced,
-    BrokerStopping,
-    TopicCreated,
-    TopicDeleted,
-    PartitionCreated,
-    PartitionChanged,
-    ProducerIdsTaken,
-    RequestDone,
-    TopicConfigured,
-    BrokersConfigured,
-    BrokerDraining,
-    BrokerRemoved,
-)
+RECORDS = tuple(MetadataRecord.__subclasses__())
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder: msgspec.msgpack.Decoder[MetadataRecord] = msgspec.msgpack.Decoder(reduce(or_, RECORDS))

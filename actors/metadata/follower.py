@@ -27,7 +27,8 @@ from collections.abc import Mapping
 from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Payload, Timer, address, node_of
-from ..messages import SILENCE_MS, FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate, Partition
+from ..messages.envelope import Partition
+from ..messages.metadata import SILENCE_MS, FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate
 from .broker_configs import ALL_BROKERS
 from .codec import decode_batches
 from .image import MetadataImage

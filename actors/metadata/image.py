@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from ...storage.disk.interface import DiskReader
 from ..kernel import Incarnation
-from ..messages import Partition, TopicId
+from ..messages.envelope import Partition, TopicId
 from .broker_configs import ALL_BROKERS, DEFINITIONS, topic_defaults
 from .elr_election import kept
 from .records import (

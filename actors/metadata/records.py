@@ -10,8 +10,8 @@ from __future__ import annotations
 import msgspec
 
 from ..kernel import Incarnation
-from ..messages import Partition, TopicId
 from ..messages.admin import PartitionOutcome
+from ..messages.envelope import Partition, TopicId
 from .state import Claim
 
 LEVEL = 1

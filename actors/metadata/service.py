@@ -14,21 +14,10 @@ from typing import Protocol
 from ...storage.records.batch import iter_headers
 from ..errors import ErrorCode
 from ..kernel import Payload
-from ..messages import (
-    BrokerDescription,
-    BrokerPlace,
-    Describe,
-    Described,
-    FetchLeadership,
-    FetchMetadata,
-    Leadership,
-    MetadataRange,
-    MetadataSnapshot,
-    PartitionDescription,
-    PartitionLeader,
-    TopicDescription,
-    TopicName,
-)
+from ..messages.describe_cluster import BrokerDescription, Describe, Described, PartitionDescription, TopicDescription
+from ..messages.envelope import TopicName
+from ..messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
+from ..messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot
 from .image import MetadataImage
 from .internal_topics import INTERNAL_TOPICS
 from .state import PartitionState, TopicState

@@ -6,7 +6,7 @@ the controller may have a newer one by now.
 
 from __future__ import annotations
 
-from ..messages import MetadataSnapshot
+from ..messages.metadata import MetadataSnapshot
 
 
 class SnapshotPieces:

@@ -7,7 +7,7 @@ from __future__ import annotations
 import msgspec
 
 from ..kernel import Incarnation
-from ..messages import Partition, TopicId
+from ..messages.envelope import Partition, TopicId
 
 
 class BrokerState(msgspec.Struct, frozen=True, array_like=True):

@@ -18,7 +18,8 @@ from ...storage.disk.interface import Generation
 from ...storage.log.log import Log
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Payload
-from ..messages import METADATA, Fetch, Fetched, FetchedPartition, FetchPartition, SyncedPartition
+from ..messages.envelope import METADATA
+from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition, SyncedPartition
 from ..replication.leader_role import Divergence, LeaderRole, majority
 from .config import ParkedTimer, RaftConfig
 from .log import LogBase

@@ -36,19 +36,9 @@ from ...storage.log.log import Log
 from ..errors import ErrorCode
 from ..events.controller import QuorumLeaderElected, QuorumLeaderResigned
 from ..kernel import Address, Context, JobDone, Message, Millis, Timer, address
-from ..messages import (
-    METADATA,
-    BeginEpoch,
-    EndEpoch,
-    Fetch,
-    Fetched,
-    FetchedPartition,
-    PeerGone,
-    Synced,
-    SyncedPartition,
-    Vote,
-    Voted,
-)
+from ..messages.envelope import METADATA, PeerGone
+from ..messages.quorum import BeginEpoch, EndEpoch, Vote, Voted
+from ..messages.replication import Fetch, Fetched, FetchedPartition, Synced, SyncedPartition
 from ..metadata.codec import encode_records
 from ..metadata.records import LeaderChanged
 from ..replication.follower_role import FollowerRole

@@ -22,7 +22,8 @@ from msgspec.structs import replace
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, PeriodicTimer, Timer
-from ..messages import Fetch, Fetched, FetchedPartition, FetchPartition, Partition
+from ..messages.envelope import Partition
+from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition
 
 _NONE = ErrorCode.NONE  # a local name, because access to an enum member is slow compared with the other work
 

@@ -26,7 +26,8 @@ from itertools import islice
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Timer
-from ..messages import Fetch, Fetched, FetchedPartition, FetchPartition, Partition, Synced, SyncedPartition
+from ..messages.envelope import Partition
+from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition, Synced, SyncedPartition
 from .fetch_sessions import MAX_ANSWER_BYTES
 from .follower_role import FollowerRole
 

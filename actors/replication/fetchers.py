@@ -11,7 +11,8 @@ from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
 from ..events import broker as events
 from ..kernel import Address, Context, Millis, address
-from ..messages import Fetched, FetchedPartition, Partition
+from ..messages.envelope import Partition
+from ..messages.replication import Fetched, FetchedPartition
 from ..metadata.follower import MetadataFollower
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from .fetcher import Fetcher, FetcherTimer, RestTimer

@@ -10,7 +10,8 @@ from collections.abc import Callable
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Payload
-from ..messages import Fetch, Fetched, FetchedPartition, FetchPartition, Partition, Synced
+from ..messages.envelope import Partition
+from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition, Synced
 from ..metadata.follower import MetadataFollower
 from .fetch_sessions import FetchSessions
 from .isr_proposals import IsrProposals

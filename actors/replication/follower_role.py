@@ -15,7 +15,8 @@ from collections.abc import Callable
 from ...storage.disk.interface import Generation
 from ...storage.log.log import Log
 from ...storage.log.producer_state import ProducerStates
-from ..messages import FetchedPartition, FetchPartition, Partition
+from ..messages.envelope import Partition
+from ..messages.replication import FetchedPartition, FetchPartition
 
 
 class FollowerRole:

@@ -8,7 +8,8 @@ proposal that equals the present ISR.
 from __future__ import annotations
 
 from ..kernel import Context, Timer, address
-from ..messages import AlterPartition, IsrChange, Partition
+from ..messages.brokers import AlterPartition, IsrChange
+from ..messages.envelope import Partition
 
 AT_ONCE = 500
 """The most proposals in one request. The controller decides and commits them together, in about 30 us each."""

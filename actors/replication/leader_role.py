@@ -23,7 +23,7 @@ import msgspec
 from ...storage.log.log import Log
 from ..errors import ErrorCode
 from ..kernel import Millis
-from ..messages import FetchPartition
+from ..messages.replication import FetchPartition
 
 
 class FollowerProgress(msgspec.Struct):

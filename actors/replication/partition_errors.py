@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ..kernel import Context
-from ..messages import Partition
+from ..messages.envelope import Partition
 
 PARTITION_ERRORS: tuple[type[Exception], ...] = (Exception,)
 """The exceptions that are caught: errors of files, and also bugs. The replica's state in memory is then discarded as a

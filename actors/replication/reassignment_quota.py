@@ -10,7 +10,7 @@ catches up.
 from __future__ import annotations
 
 from ..kernel import Millis
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.broker_configs import MOVE_RATE
 from ..metadata.config_definition import LONG_MAX
 from ..metadata.follower import MetadataFollower

@@ -28,7 +28,8 @@ from collections.abc import Callable, Sequence
 from ...storage.disk.interface import Generation
 from ...storage.log.log import Log
 from ..kernel import Millis
-from ..messages import IsrChange, Partition
+from ..messages.brokers import IsrChange
+from ..messages.envelope import Partition
 from ..metadata.state import PartitionState
 from ..metadata.topic_configs import RecordRules
 from .follower_role import FollowerRole

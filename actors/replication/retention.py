@@ -27,7 +27,7 @@ from ...storage.disk.interface import DiskFull
 from ...storage.log.log import Log
 from ..events import broker as events
 from ..kernel import Context
-from ..messages import Partition
+from ..messages.envelope import Partition
 from ..metadata.broker_configs import RETENTION_CHECK
 from ..metadata.follower import MetadataFollower
 from .partition_errors import PARTITION_ERRORS, PartitionFailed

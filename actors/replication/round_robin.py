@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ..messages import Partition
+from ..messages.envelope import Partition
 from .replica import Replica
 
 

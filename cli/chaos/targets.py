@@ -17,7 +17,7 @@ from contextlib import suppress
 from random import Random
 from typing import NamedTuple
 
-from ...actors.messages import Described
+from ...actors.messages.describe_cluster import Described
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ...client import Admin
 from ...client.errors import BarnabasError

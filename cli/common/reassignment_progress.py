@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from ...actors.messages import Described
+    from ...actors.messages.describe_cluster import Described
     from ...client import Admin
 
 LOOK_S = 0.5

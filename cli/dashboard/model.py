@@ -28,7 +28,9 @@ from ...actors.clients.observer import (
     MetricsReported,
     NodeDied,
 )
-from ...actors.messages import BrokerDescription, Described, Measured, Partition, PartitionDescription, ReplicaMeasure
+from ...actors.messages.describe_cluster import BrokerDescription, Described, PartitionDescription
+from ...actors.messages.envelope import Partition
+from ...actors.messages.metrics import Measured, ReplicaMeasure
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ...cluster.directory.event_file import RecordedEvent, decoded
 from ...cluster.directory.process_usage import DEAD, ProcessUsage

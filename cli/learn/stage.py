@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ...actors.messages import TopicDescription
+from ...actors.messages.describe_cluster import TopicDescription
 from ...client import Consumer, ConsumerRecord, Producer
 from ...client.errors import BarnabasError
 from ...cluster import Cluster

@@ -17,38 +17,34 @@ from ...actors.clients.commands import (
 )
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
-from ...actors.messages import (
-    LATEST,
+from ...actors.messages.admin import (
+    MAX_PER_REQUEST,
+    AdminRequest,
     AlterConfigs,
+    ConfigChange,
+    ConfigEntry,
+    ConfigKind,
+    ConfigResource,
     ConfigsDescribed,
     CreatePartitions,
     DescribeConfigs,
-    Described,
     DescribeLogs,
     DrainBroker,
     ElectLeaders,
     ListReassignments,
     LogDescription,
     LogsDescribed,
-    Partition,
+    PartitionOutcome,
     PartitionsDone,
+    PartitionTarget,
     Reassign,
+    Reassignment,
     ReassignmentsListed,
     RemoveBroker,
-    TopicDescription,
-    TopicId,
 )
-from ...actors.messages.admin import (
-    MAX_PER_REQUEST,
-    AdminRequest,
-    ConfigChange,
-    ConfigEntry,
-    ConfigKind,
-    ConfigResource,
-    PartitionOutcome,
-    PartitionTarget,
-    Reassignment,
-)
+from ...actors.messages.consume import LATEST
+from ...actors.messages.describe_cluster import Described, TopicDescription
+from ...actors.messages.envelope import Partition, TopicId
 from ..arguments import ConfigValue, config_texts
 from ..errors import Refused, UnknownTopic, error_of
 from ..runtime import Runtime, endpoints

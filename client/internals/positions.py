@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 
 from ...actors.clients.commands import Start
-from ...actors.messages import EARLIEST, LATEST
+from ...actors.messages.consume import EARLIEST, LATEST
 from ..arguments import milliseconds
 
 _STARTS = {"earliest": EARLIEST, "latest": LATEST}

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from ...actors.messages import Partition
+from ...actors.messages.envelope import Partition
 from ...client import Admin
 from ..directory.layout import ClusterRefused
 

@@ -8,7 +8,8 @@ time, because it could not notice the silence.
 
 from __future__ import annotations
 
-from ...actors.messages import METADATA, Envelope, Fetch
+from ...actors.messages.envelope import METADATA, Envelope
+from ...actors.messages.replication import Fetch
 from ..oracle import Checker
 from ..state_views import raft_of
 from ..world import Host, Micros, World

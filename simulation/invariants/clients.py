@@ -19,18 +19,9 @@ from typing import NamedTuple
 import msgspec
 
 from ...actors.errors import ErrorCode
-from ...actors.messages import (
-    LATEST,
-    Consumed,
-    ConsumedPartition,
-    Envelope,
-    FindOffsets,
-    OffsetsFound,
-    Partition,
-    Produce,
-    Produced,
-    ProducedBatch,
-)
+from ...actors.messages.consume import LATEST, Consumed, ConsumedPartition, FindOffsets, OffsetsFound
+from ...actors.messages.envelope import Envelope, Partition
+from ...actors.messages.produce import Produce, Produced, ProducedBatch
 from ...storage.records.batch import iter_headers, parse_header
 from ..oracle import Checker
 from ..state_views import LeadingView, leading_of, replicas_of

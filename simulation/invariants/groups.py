@@ -30,17 +30,9 @@ from ...actors.groups.coordinator_result import MAX_MEMBER_BYTES
 from ...actors.groups.coordinator_shard import GroupCoordinatorShard
 from ...actors.groups.records import Member, MemberState, OffsetValue
 from ...actors.groups.state import ConsumerGroup, Group
-from ...actors.messages import (
-    CommitOffsets,
-    Envelope,
-    FetchOffsets,
-    GroupHeartbeat,
-    GroupHeartbeatDone,
-    OffsetsCommitted,
-    OffsetsFetched,
-    Partition,
-)
-from ...actors.messages.groups import JOINING
+from ...actors.messages.envelope import Envelope, Partition
+from ...actors.messages.groups import JOINING, GroupHeartbeat, GroupHeartbeatDone
+from ...actors.messages.offsets import CommitOffsets, FetchOffsets, OffsetsCommitted, OffsetsFetched
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
 from ..oracle import Checker
 from ..state_views import coordinator_of, looking_at, shards_of

@@ -17,7 +17,8 @@ PRISTINE  If the controller marks a partition as never written, no record was ev
 
 from __future__ import annotations
 
-from ...actors.messages import Envelope, Fetch, Partition
+from ...actors.messages.envelope import Envelope, Partition
+from ...actors.messages.replication import Fetch
 from ..oracle import Checker
 from ..state_views import (
     LeadingView,

@@ -27,7 +27,9 @@ import msgspec
 from ...actors.errors import ErrorCode
 from ...actors.events.broker import LogStartMoved
 from ...actors.kernel import Address, Event
-from ...actors.messages import Consumed, DeleteRecords, Envelope, Partition, RecordsDeleted
+from ...actors.messages.consume import Consumed
+from ...actors.messages.delete_records import DeleteRecords, RecordsDeleted
+from ...actors.messages.envelope import Envelope, Partition
 from ...actors.metadata.image import MetadataImage
 from ...storage.compaction.compaction import LogCompaction
 from ...storage.disk.memory import MemoryDisk

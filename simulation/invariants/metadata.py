@@ -14,16 +14,10 @@ when it changes, because nodes update their images in place.
 from __future__ import annotations
 
 from ...actors.errors import ErrorCode
-from ...actors.messages import (
-    Envelope,
-    Leadership,
-    LeadershipUpdate,
-    MetadataRange,
-    MetadataUpdate,
-    Partition,
-    Registered,
-    TopicId,
-)
+from ...actors.messages.brokers import Registered
+from ...actors.messages.envelope import Envelope, Partition, TopicId
+from ...actors.messages.leadership import Leadership, LeadershipUpdate
+from ...actors.messages.metadata import MetadataRange, MetadataUpdate
 from ..oracle import Checker
 from ..state_views import BrokerStateView, ImageView, PartitionStateView, images_of, raft_of
 from ..world import Host, World

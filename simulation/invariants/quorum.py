@@ -18,7 +18,9 @@ from __future__ import annotations
 
 import msgspec
 
-from ...actors.messages import METADATA, BeginEpoch, Envelope, Fetch, Fetched, Vote, Voted
+from ...actors.messages.envelope import METADATA, Envelope
+from ...actors.messages.quorum import BeginEpoch, Vote, Voted
+from ...actors.messages.replication import Fetch, Fetched
 from ...actors.quorum.state import QuorumState
 from ..log_mirror import LogMirror
 from ..oracle import Checker

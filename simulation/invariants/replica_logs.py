@@ -19,7 +19,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from ...actors.messages import Partition
+from ...actors.messages.envelope import Partition
 from ...storage.disk.interface import StorageError
 from ...storage.log.leader_epochs import EpochEntry
 from ...storage.log.log import CorruptLog

@@ -13,7 +13,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ...actors.messages import CommitOffsets, Envelope, Partition
+from ...actors.messages.envelope import Envelope, Partition
+from ...actors.messages.offsets import CommitOffsets
 from ...transport.codec import Codec
 from ..invariants.groups import GroupsChecker
 from ..network import NEVER

@@ -13,7 +13,8 @@ from typing import TypeVar
 
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
-from ...actors.messages import VERSION, Envelope, Fetch, Fetched, FetchedPartition, FetchPartition, Partition
+from ...actors.messages.envelope import VERSION, Envelope, Partition
+from ...actors.messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition
 from ...storage.disk.memory import MemoryDisk
 from ...transport.codec import Codec
 from ..invariants.replica_logs import ReplicaLog

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from ...actors.messages import Partition
+from ...actors.messages.envelope import Partition
 from ...storage.log.log import Log
 from ...storage.records.batch import decode_batch
 from ..invariants.log_contents import Contents

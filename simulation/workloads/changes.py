@@ -20,19 +20,21 @@ from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import AlterCluster, Failure, Why
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
-from ...actors.messages import (
-    TOPIC_LEADERSHIP,
+from ...actors.messages.admin import (
+    AdminRequest,
     AlterConfigs,
+    ConfigChange,
+    ConfigOperation,
     CreatePartitions,
-    Described,
     DrainBroker,
     ElectLeaders,
-    Partition,
     PartitionsDone,
+    PartitionTarget,
     Reassign,
-    TopicId,
 )
-from ...actors.messages.admin import AdminRequest, ConfigChange, ConfigOperation, PartitionTarget
+from ...actors.messages.describe_cluster import Described
+from ...actors.messages.envelope import Partition, TopicId
+from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...actors.metadata.broker_configs import LEADER_BALANCE_EVERY, LEADER_IMBALANCE
 from ...actors.metadata.image import MetadataImage
 from ..state_views import images_of

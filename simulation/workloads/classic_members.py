@@ -16,23 +16,21 @@ from ...actors.clients.coordinator_discovery import CoordinatorDiscovery
 from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Actor, Address, Context, Message, Timer
-from ...actors.messages import (
+from ...actors.messages.classic_groups import (
     ClassicHeartbeat,
     ClassicHeartbeatDone,
-    CommitOffsets,
-    CoordinatorsFound,
     GroupJoined,
     GroupSynced,
     JoinGroup,
-    Leadership,
-    LeadershipUpdate,
-    OffsetsCommitted,
-    Partition,
+    JoinProtocol,
+    SyncAssignment,
     SyncGroup,
 )
-from ...actors.messages.classic_groups import JoinProtocol, SyncAssignment
+from ...actors.messages.coordinators import CoordinatorsFound
+from ...actors.messages.envelope import Partition
 from ...actors.messages.groups import COORDINATORS_GRACE, GroupReply
-from ...actors.messages.offsets import NewOffset
+from ...actors.messages.leadership import Leadership, LeadershipUpdate
+from ...actors.messages.offsets import CommitOffsets, NewOffset, OffsetsCommitted
 
 PROTOCOL = "dealt"
 BEAT_MS = 300

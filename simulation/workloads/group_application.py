@@ -18,7 +18,7 @@ from ...actors.clients.consumer_coordinator import AssignedPartition
 from ...actors.clients.group_consumer import GroupConsumerActor
 from ...actors.errors import ErrorCode
 from ...actors.groups.records import grouped
-from ...actors.messages import Partition
+from ...actors.messages.envelope import Partition
 from ...actors.messages.groups import Plan, PlanShare, PlanTask
 from ..history import NEVER, Op, Outcome
 from ..world import Micros

@@ -8,8 +8,10 @@ from ...actors.clients.commands import AskCoordinator
 from ...actors.clients.coordinator_requests import CoordinatorRequestCallbacks, CoordinatorRequests
 from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.kernel import Actor, Address, Context, Message, Timer
-from ...actors.messages import CoordinatorsFound, Leadership, LeadershipUpdate, PeerGone
+from ...actors.messages.coordinators import CoordinatorsFound
+from ...actors.messages.envelope import PeerGone
 from ...actors.messages.groups import GroupReply
+from ...actors.messages.leadership import Leadership, LeadershipUpdate
 
 
 class GroupAsker(Actor):

@@ -22,9 +22,11 @@ from ...actors.clients.group_consumer import GroupConsumerActor
 from ...actors.clients.group_member import MemberSettings
 from ...actors.groups.settings import GroupCoordinatorSettings as CoordinatorSettings
 from ...actors.kernel import Actor, Message
-from ...actors.messages import EARLIEST, TOPIC_LEADERSHIP, CommitOffsets, FetchOffsets, OffsetsFetched, Partition
+from ...actors.messages.consume import EARLIEST
+from ...actors.messages.envelope import Partition
 from ...actors.messages.groups import Plan
-from ...actors.messages.offsets import NewOffset
+from ...actors.messages.leadership import TOPIC_LEADERSHIP
+from ...actors.messages.offsets import CommitOffsets, FetchOffsets, NewOffset, OffsetsFetched
 from ...storage.disk.memory import MemoryDisk
 from ..history import NEVER, Op, Outcome
 from ..state_views import coordinator_of

@@ -33,8 +33,11 @@ from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message, Millis
-from ...actors.messages import EARLIEST, LATEST, TOPIC_LEADERSHIP, Described, TopicId
 from ...actors.messages.admin import ElectLeaders
+from ...actors.messages.consume import EARLIEST, LATEST
+from ...actors.messages.describe_cluster import Described
+from ...actors.messages.envelope import TopicId
+from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...storage.records.batch import Record
 from ..history import Op, Outcome
 from ..workload import Command, Settings, Workload

@@ -30,7 +30,10 @@ from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Message, Millis
-from ...actors.messages import EARLIEST, LATEST, TOPIC_LEADERSHIP, Described, TopicId
+from ...actors.messages.consume import EARLIEST, LATEST
+from ...actors.messages.describe_cluster import Described
+from ...actors.messages.envelope import TopicId
+from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...storage.records.batch import Record
 from ..invariants.log_contents import LogContentsChecker
 from ..workload import Settings, Workload

@@ -12,7 +12,7 @@ from random import Random
 from typing import TYPE_CHECKING, ClassVar
 
 from ...actors.clients.commands import Failure, RemoveRecords
-from ...actors.messages import LATEST
+from ...actors.messages.consume import LATEST
 from ...storage.records.batch import Record
 from ..workload import Command, Settings, Workload
 from ..world import EPOCH_WALL_MS

@@ -24,7 +24,7 @@ import msgspec
 
 from ...actors.events.broker import ReplicaOffline
 from ...actors.kernel import Actor, Address, Event, Incarnation, Message, Millis
-from ...actors.messages import Envelope
+from ...actors.messages.envelope import Envelope
 from ...actors.node import Node
 from ...storage.disk.interface import Flushable, FlushTask, JobId, StorageError
 from ...storage.disk.jobs import Job

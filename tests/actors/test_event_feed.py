@@ -8,7 +8,8 @@ import pytest
 
 from barnabas.actors.event_feed import AT_ONCE, MAX_WAITING, REMEMBERED, EventFeed, EventLogged
 from barnabas.actors.kernel import Incarnation, Millis
-from barnabas.actors.messages import VERSION, Envelope, EventsFetched, FetchEvents
+from barnabas.actors.messages.envelope import VERSION, Envelope
+from barnabas.actors.messages.event_feed import EventsFetched, FetchEvents
 from barnabas.actors.node import Node
 from barnabas.storage.disk.memory import MemoryDisk
 

@@ -7,7 +7,8 @@ from __future__ import annotations
 from random import Random
 
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Millis, PeriodicTimer, Timer
-from barnabas.actors.messages import VERSION, Envelope, GiveProducerId, PeerGone, Reborn
+from barnabas.actors.messages.envelope import VERSION, Envelope, PeerGone, Reborn
+from barnabas.actors.messages.produce import GiveProducerId
 from barnabas.actors.node import Effects, Node
 from barnabas.storage.disk.interface import DiskReader, Generation, flush_now
 from barnabas.storage.disk.memory import MemoryDisk

@@ -17,17 +17,15 @@ from barnabas.actors.clients.observer import (
 )
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Millis
-from barnabas.actors.messages import (
+from barnabas.actors.messages.describe_cluster import (
     BrokerDescription,
     Described,
-    Measured,
-    Partition,
     PartitionDescription,
-    ReplicaMeasure,
     TopicDescription,
-    TopicId,
 )
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.messages.group_admin import GroupDescription, MemberDescription
+from barnabas.actors.messages.metrics import Measured, ReplicaMeasure
 from barnabas.actors.metadata.internal_topics import partition_of
 from barnabas.cli.dashboard.groups import view as view_of
 from barnabas.cli.dashboard.keys import Action, ViewState, press

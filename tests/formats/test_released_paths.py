@@ -2,7 +2,7 @@
 
 import inspect
 from importlib import import_module
-from typing import get_args, get_type_hints
+from typing import ClassVar, get_args, get_origin, get_type_hints
 
 import pytest
 
@@ -76,6 +76,8 @@ def test_a_released_path_leads_to_the_class_of_today(paths):
 
 def classes_in(hint, found):
     """Collect the classes of Barnabas that an annotation names, and those of their public fields."""
+    if get_origin(hint) is ClassVar:
+        return
     for inner in hint if isinstance(hint, list) else get_args(hint):
         classes_in(inner, found)
     if isinstance(hint, type) and hint.__module__.startswith("barnabas") and hint not in found:

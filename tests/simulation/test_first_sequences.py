@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Payload, address
-from barnabas.actors.messages import Produce, ProduceBatch, Produced
+from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
 from barnabas.simulation.swarm import Shape
 from barnabas.storage.records.batch import Record, encode_batch, iter_headers
 from support.cluster_world import Cluster

@@ -12,16 +12,17 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_shard import GroupCoordinatorShard
 from barnabas.actors.groups.records import Member, MemberState, OffsetValue
 from barnabas.actors.kernel import Incarnation, Message
-from barnabas.actors.messages import (
+from barnabas.actors.messages.envelope import Envelope, Partition
+from barnabas.actors.messages.groups import GroupHeartbeatDone
+from barnabas.actors.messages.offsets import (
     CommitOffsets,
-    Envelope,
+    CommittedOffset,
     FetchOffsets,
-    GroupHeartbeatDone,
+    NewOffset,
+    OffsetOutcome,
     OffsetsCommitted,
     OffsetsFetched,
-    Partition,
 )
-from barnabas.actors.messages.offsets import CommittedOffset, NewOffset, OffsetOutcome
 from barnabas.simulation.invariants.groups import _Commit
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.scenarios.groups import GroupStage

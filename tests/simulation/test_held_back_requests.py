@@ -3,7 +3,7 @@
 from barnabas.actors.broker.refused_batches import RefusedBatches
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, address
-from barnabas.actors.messages import Produce, Produced
+from barnabas.actors.messages.produce import Produce, Produced
 from barnabas.simulation.swarm import Shape
 from barnabas.storage.records.batch import iter_headers
 from barnabas.transport.kafka.api_keys import APIS

@@ -15,19 +15,12 @@ from msgspec.structs import replace
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Payload
-from barnabas.actors.messages import (
-    Consumed,
-    ConsumedPartition,
-    FetchLeadership,
-    FoundOffset,
-    IsrChange,
-    MetadataUpdate,
-    OffsetsFound,
-    Produced,
-    ProducedBatch,
-    Vote,
-    Voted,
-)
+from barnabas.actors.messages.brokers import IsrChange
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition, FoundOffset, OffsetsFound
+from barnabas.actors.messages.leadership import FetchLeadership
+from barnabas.actors.messages.metadata import MetadataUpdate
+from barnabas.actors.messages.produce import Produced, ProducedBatch
+from barnabas.actors.messages.quorum import Vote, Voted
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
 from barnabas.simulation.log_mirror import Line

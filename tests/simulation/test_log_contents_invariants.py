@@ -13,7 +13,8 @@ import pytest
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.broker import LogStartMoved
 from barnabas.actors.kernel import Event, Payload
-from barnabas.actors.messages import Consumed, ConsumedPartition, DeletedPartition, RecordsDeleted
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition
+from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
 from barnabas.simulation.invariants.log_contents import LogContentsChecker
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import replicas_of

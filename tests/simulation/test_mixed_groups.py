@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.groups.consumer_protocol import assigned_partitions, encode_assignment
-from barnabas.actors.messages import TOPIC_LEADERSHIP, Partition
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.leadership import TOPIC_LEADERSHIP
 from barnabas.simulation.scenarios.groups import GroupStage
 from barnabas.simulation.state_views import coordinator_of
 from barnabas.simulation.workloads.classic_members import ClassicMemberActor

@@ -10,17 +10,19 @@ from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.admin import MoveCancelled, PartitionMoved
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import (
+from barnabas.actors.messages.admin import (
     AlterConfigs,
+    ConfigChange,
     CreatePartitions,
     CreateTopic,
     DrainBroker,
     ElectLeaders,
-    Partition,
+    PartitionOutcome,
     PartitionsDone,
+    PartitionTarget,
     Reassign,
 )
-from barnabas.actors.messages.admin import ConfigChange, PartitionOutcome, PartitionTarget
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.metadata.broker_configs import MOVE_RATE
 from barnabas.actors.metadata.state import PartitionState
 from barnabas.simulation.run import Options, Simulation

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from barnabas.actors.clients.commands import AlterCluster
-from barnabas.actors.messages import MetadataRange, MetadataUpdate
 from barnabas.actors.messages.admin import AlterConfigs, ConfigChange
+from barnabas.actors.messages.metadata import MetadataRange, MetadataUpdate
 from barnabas.simulation.swarm import Shape
 from support.cluster_world import Cluster, lost
 

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from barnabas.actors.messages import Partition
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.quorum.raft import Raft
 from barnabas.simulation.convergence import Convergence
 from barnabas.simulation.invariants.metadata import MetadataChecker

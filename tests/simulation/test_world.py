@@ -12,7 +12,8 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
-from barnabas.actors.messages import GiveProducerId, PeerGone, ProducerIdGiven, Reborn
+from barnabas.actors.messages.envelope import PeerGone, Reborn
+from barnabas.actors.messages.produce import GiveProducerId, ProducerIdGiven
 from barnabas.simulation.world import EPOCH_WALL_MS, Boot, Perfect, World
 from barnabas.storage.disk.interface import DiskReader, Generation
 from barnabas.storage.disk.memory import MemoryDisk

@@ -10,17 +10,10 @@ from barnabas.actors.controller.partition_elections import fence_changes, unfenc
 from barnabas.actors.controller.topics import create_internal
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message
-from barnabas.actors.messages import (
-    AdminDone,
-    AlterPartition,
-    CreateInternalTopic,
-    InternalTopicCreated,
-    IsrChange,
-    Partition,
-    PartitionsAltered,
-    PartitionsDone,
-)
-from barnabas.actors.messages.admin import AdminRequest
+from barnabas.actors.messages.admin import AdminDone, AdminRequest, PartitionsDone
+from barnabas.actors.messages.brokers import AlterPartition, IsrChange, PartitionsAltered
+from barnabas.actors.messages.coordinators import CreateInternalTopic, InternalTopicCreated
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerFenced, BrokerRegistered, BrokerUnfenced, ClusterDefaults
 from barnabas.actors.metadata.state import PartitionState

@@ -6,10 +6,7 @@ from collections.abc import Collection
 from typing import Any
 
 from barnabas.actors.kernel import Incarnation, Message
-from barnabas.actors.messages import (
-    Envelope,
-    Partition,
-)
+from barnabas.actors.messages.envelope import Envelope, Partition
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.state_views import raft_of, replicas_of
 from barnabas.simulation.swarm import Shape

@@ -6,18 +6,21 @@ from collections.abc import Collection
 from struct import pack
 
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
+from barnabas.actors.messages.classic_groups import (
     ClassicHeartbeat,
     ClassicHeartbeatDone,
     GroupJoined,
     GroupLeft,
     GroupSynced,
     JoinGroup,
+    JoinProtocol,
     LeaveGroup,
-    OffsetsCommitted,
+    LeavingMember,
+    MemberLeft,
+    SyncAssignment,
     SyncGroup,
 )
-from barnabas.actors.messages.classic_groups import JoinProtocol, LeavingMember, MemberLeft, SyncAssignment
+from barnabas.actors.messages.offsets import OffsetsCommitted
 from support.group_scene import Scene
 
 RANGE = JoinProtocol("range", b"range of it")

@@ -15,34 +15,27 @@ from typing import Any
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, Message, Millis, Payload, Timer, node_of
 from barnabas.actors.lateness import Lateness
-from barnabas.actors.messages import (
+from barnabas.actors.messages.admin import AdminDone, CreateTopic, DeleteTopic
+from barnabas.actors.messages.consume import (
     EARLIEST,
     LATEST,
-    AdminDone,
-    BrokerPlace,
     Consume,
     Consumed,
     ConsumedPartition,
-    CreateTopic,
-    DeleteTopic,
-    Describe,
-    Described,
-    FetchLeadership,
     FindOffsets,
     FoundOffset,
-    GiveProducerId,
+    OffsetsFound,
+)
+from barnabas.actors.messages.describe_cluster import Describe, Described
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.leadership import (
+    BrokerPlace,
+    FetchLeadership,
     Leadership,
     LeadershipUpdate,
-    OffsetsFound,
-    Partition,
     PartitionLeader,
-    Produce,
-    Produced,
-    ProducedBatch,
-    ProducerIdGiven,
-    TopicId,
-    TopicName,
 )
+from barnabas.actors.messages.produce import GiveProducerId, Produce, Produced, ProducedBatch, ProducerIdGiven
 from barnabas.storage.log.producer_state import ProducerStates, SequenceCheck
 from barnabas.storage.records.batch import Record, check_incoming, decode_batch, encode_batch, parse_header, patch
 

@@ -17,7 +17,10 @@ from barnabas.actors.clients.consumer_callbacks import Chunk
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.controller.controller import Controller
 from barnabas.actors.kernel import Actor, Address, Event, Message, Millis
-from barnabas.actors.messages import EARLIEST, TOPIC_LEADERSHIP, Described, TopicId
+from barnabas.actors.messages.consume import EARLIEST
+from barnabas.actors.messages.describe_cluster import Described
+from barnabas.actors.messages.envelope import TopicId
+from barnabas.actors.messages.leadership import TOPIC_LEADERSHIP
 from barnabas.actors.replication.replica import Replica
 from barnabas.simulation.machines import Machines
 from barnabas.simulation.swarm import Shape

@@ -6,15 +6,9 @@ from msgspec.structs import replace
 
 from barnabas.actors.controller.controller import Controller, ControllerConfig
 from barnabas.actors.kernel import Address, Incarnation
-from barnabas.actors.messages import (
-    AdminDone,
-    BrokerHeartbeat,
-    CreateTopic,
-    HeartbeatReply,
-    Partition,
-    Register,
-    Registered,
-)
+from barnabas.actors.messages.admin import AdminDone, CreateTopic
+from barnabas.actors.messages.brokers import BrokerHeartbeat, HeartbeatReply, Register, Registered
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.metadata.image import MetadataImage
 from support.recording import OneVoter, Recording
 

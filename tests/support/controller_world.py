@@ -11,21 +11,17 @@ from __future__ import annotations
 from barnabas.actors.controller.controller import Controller, ControllerConfig
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, Message, Timer, address
-from barnabas.actors.messages import (
-    TOPIC_METADATA,
+from barnabas.actors.messages.admin import CreateTopic, DeleteTopic
+from barnabas.actors.messages.brokers import (
     AlterPartition,
     BrokerHeartbeat,
-    CreateTopic,
-    DeleteTopic,
     HeartbeatReply,
     IsrChange,
-    MetadataRange,
-    MetadataSnapshot,
-    MetadataUpdate,
     Register,
     Registered,
     ReserveProducerIds,
 )
+from barnabas.actors.messages.metadata import TOPIC_METADATA, MetadataRange, MetadataSnapshot, MetadataUpdate
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter

@@ -17,20 +17,7 @@ from barnabas.actors.groups.records import partitions_of
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.groups.state import Group
 from barnabas.actors.kernel import Address, Message, Millis, Payload
-from barnabas.actors.messages import (
-    CommitOffsets,
-    Consume,
-    Consumed,
-    ConsumedPartition,
-    FetchOffsets,
-    GroupHeartbeat,
-    GroupHeartbeatDone,
-    OffsetsCommitted,
-    OffsetsFetched,
-    Partition,
-    TopicId,
-    TopicName,
-)
+from barnabas.actors.messages.consume import Consume, Consumed, ConsumedPartition
 from barnabas.actors.messages.coordinator_logs import (
     AppendRecords,
     Committed,
@@ -40,9 +27,15 @@ from barnabas.actors.messages.coordinator_logs import (
     TermEnded,
     TopicsMoved,
 )
-from barnabas.actors.messages.envelope import RouteGone
-from barnabas.actors.messages.groups import GroupReply, GroupRequest, TopicPartitions
-from barnabas.actors.messages.offsets import NewOffset
+from barnabas.actors.messages.envelope import Partition, RouteGone, TopicId, TopicName
+from barnabas.actors.messages.groups import (
+    GroupHeartbeat,
+    GroupHeartbeatDone,
+    GroupReply,
+    GroupRequest,
+    TopicPartitions,
+)
+from barnabas.actors.messages.offsets import CommitOffsets, FetchOffsets, NewOffset, OffsetsCommitted, OffsetsFetched
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.storage.records.batch import iter_headers, patch
 from support.recording import Recording

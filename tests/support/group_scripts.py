@@ -28,28 +28,26 @@ from barnabas.actors.groups.records import partitions_of
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.groups.state import Group
 from barnabas.actors.kernel import Event, Message
-from barnabas.actors.messages import (
-    CommitOffsets,
-    DeleteGroup,
-    DeleteOffsets,
-    DescribeGroup,
-    FetchOffsets,
-    GroupDescribed,
+from barnabas.actors.messages.classic_groups import GroupJoined, GroupLeft, GroupSynced, JoinProtocol
+from barnabas.actors.messages.envelope import Partition, TopicName
+from barnabas.actors.messages.group_admin import DeleteGroup, DescribeGroup, GroupDescribed, GroupsListed, ListGroups
+from barnabas.actors.messages.groups import (
+    COORDINATORS_GRACE,
     GroupHeartbeatDone,
-    GroupJoined,
-    GroupLeft,
-    GroupsListed,
-    GroupSynced,
-    ListGroups,
+    GroupReply,
+    Plan,
+    PlanShare,
+    TopicPartitions,
+)
+from barnabas.actors.messages.offsets import (
+    CommitOffsets,
+    DeleteOffsets,
+    FetchOffsets,
+    NewOffset,
     OffsetsCommitted,
     OffsetsDeleted,
     OffsetsFetched,
-    Partition,
-    TopicName,
 )
-from barnabas.actors.messages.classic_groups import JoinProtocol
-from barnabas.actors.messages.groups import COORDINATORS_GRACE, GroupReply, Plan, PlanShare, TopicPartitions
-from barnabas.actors.messages.offsets import NewOffset
 from support.classic_scene import Classic
 from support.group_scene import HOME, ORDERS, PENS, Member, Scene
 from support.scripts import BadScript, obey

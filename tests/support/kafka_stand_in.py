@@ -9,17 +9,10 @@ from random import Random
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message, Payload
-from barnabas.actors.messages import (
-    Consume,
-    Consumed,
-    ConsumedPartition,
-    Partition,
-    Produce,
-    Produced,
-    ProducedBatch,
-    TopicId,
-)
+from barnabas.actors.messages.consume import Consume, Consumed, ConsumedPartition
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.messages.partial_reads import PartlyConsumed
+from barnabas.actors.messages.produce import Produce, Produced, ProducedBatch
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.storage.disk.memory import MemoryDisk

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from random import Random
 
-from barnabas.actors.messages import Partition, TopicId
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.state import PartitionState
 from barnabas.storage.disk.interface import Generation, flush_now
 from barnabas.storage.disk.memory import MemoryDisk

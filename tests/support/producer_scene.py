@@ -6,10 +6,7 @@ from barnabas.actors.clients.commands import SendRecords
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.clients.producer_callbacks import ProducerSettings
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import (
-    Produce,
-    Produced,
-)
+from barnabas.actors.messages.produce import Produce, Produced
 from barnabas.storage.records.batch import Record
 from support.client_world import ClientWorld
 from support.producer_outcomes import Outcomes

@@ -14,24 +14,19 @@ from typing import NamedTuple
 from barnabas.actors.broker.broker import Broker, BrokerConfig
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Event, Incarnation, Message, Millis, Payload
-from barnabas.actors.messages import (
-    VERSION,
+from barnabas.actors.messages.brokers import (
     AlteredPartition,
     AlterPartition,
     BrokerHeartbeat,
-    Envelope,
-    FetchMetadata,
-    GiveProducerId,
     HeartbeatReply,
-    MetadataRange,
-    MetadataUpdate,
-    Partition,
     PartitionsAltered,
     Register,
     Registered,
     ReportDamage,
-    TopicId,
 )
+from barnabas.actors.messages.envelope import VERSION, Envelope, Partition, TopicId
+from barnabas.actors.messages.metadata import FetchMetadata, MetadataRange, MetadataUpdate
+from barnabas.actors.messages.produce import GiveProducerId
 from barnabas.actors.metadata.codec import encode_records
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (

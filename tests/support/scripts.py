@@ -29,30 +29,21 @@ from typing import Protocol
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Event, Message, Payload
-from barnabas.actors.messages import (
+from barnabas.actors.messages.brokers import AlterPartition, PartitionsAltered, ReportDamage
+from barnabas.actors.messages.consume import (
     LATEST,
-    AlterPartition,
     Consume,
     Consumed,
     ConsumedPartition,
     ConsumePartition,
-    DeletePartition,
-    DeleteRecords,
-    Fetch,
-    Fetched,
-    FetchedPartition,
     FindOffsets,
     OffsetQuery,
     OffsetsFound,
-    Partition,
-    PartitionsAltered,
-    Produce,
-    ProduceBatch,
-    Produced,
-    RecordsDeleted,
-    ReportDamage,
-    Synced,
 )
+from barnabas.actors.messages.delete_records import DeletePartition, DeleteRecords, RecordsDeleted
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
+from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartition, Synced
 from barnabas.actors.replication.replica import Replica
 from barnabas.storage.log.log import CorruptLog, Log
 from barnabas.storage.records.batch import Record, decode_batch, encode_batch, iter_headers

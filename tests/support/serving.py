@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Context, Millis
-from barnabas.actors.messages import Partition
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.replication.replica import Replica
 from support.logs import P0, flush, grow, new_log, state
 from support.recording import Recording

@@ -18,7 +18,9 @@ import zmq
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, JobDone, Message, Payload, Timer
-from barnabas.actors.messages import VERSION, BrokerHeartbeat, Envelope, HeartbeatReply, MetadataUpdate
+from barnabas.actors.messages.brokers import BrokerHeartbeat, HeartbeatReply
+from barnabas.actors.messages.envelope import VERSION, Envelope
+from barnabas.actors.messages.metadata import MetadataUpdate
 from barnabas.actors.node import Node
 from barnabas.storage.disk.interface import Flushable
 from barnabas.storage.disk.memory import MemoryDisk

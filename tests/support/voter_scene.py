@@ -8,17 +8,15 @@ from __future__ import annotations
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, JobDone, Message, Payload, Timer
-from barnabas.actors.messages import (
-    METADATA,
-    BeginEpoch,
+from barnabas.actors.messages.envelope import METADATA
+from barnabas.actors.messages.quorum import BeginEpoch, Vote, Voted
+from barnabas.actors.messages.replication import (
     Fetch,
     Fetched,
     FetchedPartition,
     FetchPartition,
     Synced,
     SyncedPartition,
-    Vote,
-    Voted,
 )
 from barnabas.actors.quorum.config import ElectionTimer
 from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter

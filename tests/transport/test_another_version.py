@@ -10,7 +10,7 @@ import msgspec
 import pytest
 import zmq
 
-from barnabas.actors.messages import VERSION
+from barnabas.actors.messages.envelope import VERSION
 from barnabas.client import Admin
 from barnabas.client.errors import NoBrokers
 from support.shells import ANY_PORT, LIMIT, start

@@ -8,6 +8,8 @@ import sys
 import textwrap
 from contextlib import suppress
 from enum import Enum
+from importlib import import_module
+from pkgutil import walk_packages
 from types import UnionType
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
@@ -16,22 +18,19 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from barnabas.actors import messages
+from barnabas import actors
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message, Payload
-from barnabas.actors.messages import METADATA, VERSION, Consumed, Envelope, PeerGone
+from barnabas.actors.messages.admin import AdminRequest
+from barnabas.actors.messages.catalogue import all_messages, wire_messages
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition
+from barnabas.actors.messages.envelope import METADATA, VERSION, Envelope, PeerGone, RouteGone
+from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.transport import codec
 from barnabas.transport.codec import AnotherVersion, Codec, ProtocolError
 from support.limits import at_limit
 
-KINDS = sorted(
-    {
-        thing
-        for thing in vars(messages).values()
-        if isinstance(thing, type) and issubclass(thing, Message) and thing not in {Message, *codec._LOCAL_ONLY}
-    },
-    key=lambda kind: kind.__name__,
-)
+KINDS = wire_messages()
 INTEGERS = st.integers(-(2**63), 2**63 - 1)
 
 
@@ -83,7 +82,7 @@ BULK = b"batch" * codec.EMBEDDED  # too large for the envelope
 
 
 def consumed(*records: bytes | bytearray) -> Consumed:
-    return Consumed(1, [messages.ConsumedPartition(METADATA, ErrorCode.NONE, 1, 0, Payload(data)) for data in records])
+    return Consumed(1, [ConsumedPartition(METADATA, ErrorCode.NONE, 1, 0, Payload(data)) for data in records])
 
 
 SOME = consumed(BULK)
@@ -92,8 +91,19 @@ SOME = consumed(BULK)
 # --- There and back ---
 
 
-def test_there_are_messages() -> None:
-    assert len(KINDS) > 30
+def test_every_message_says_who_may_send_it() -> None:
+    silent = [kind.__name__ for kind in all_messages() if "sent_by" not in vars(kind)]
+    assert silent == ["AdminRequest", "GroupReply", "GroupRequest"], "only base classes need not"
+
+
+def test_no_message_for_the_network_is_defined_where_the_codec_does_not_look() -> None:
+    for module in walk_packages(actors.__path__, "barnabas.actors."):
+        import_module(module.name)
+    assert {kind for kind in descendants(Message) if vars(kind).get("sent_by")} == set(KINDS)
+
+
+def descendants(kind: type) -> list[type]:
+    return [found for child in kind.__subclasses__() for found in (child, *descendants(child))]
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.__name__)
@@ -192,7 +202,7 @@ def test_a_payload_too_few_or_too_many_is_told() -> None:
 @at_limit("codec.MAX_HEADER")
 def test_an_envelope_that_is_too_long_is_not_read() -> None:
     def with_reason(size: int) -> Message:
-        return messages.Produced(1, [messages.ProducedBatch(METADATA, ErrorCode.NONE, reason="x" * size)])
+        return Produced(1, [ProducedBatch(METADATA, ErrorCode.NONE, reason="x" * size)])
 
     longest = with_reason(codec.MAX_HEADER - (len(frames(with_reason(1 << 20))[0]) - (1 << 20)))
     [frame] = frames(longest)
@@ -214,9 +224,10 @@ def test_deep_nesting_is_a_protocol_error() -> None:
         Codec().decode([b"\x91" * 100_000])
 
 
-def test_what_only_a_node_may_tell_its_own_actors_cannot_come_from_outside() -> None:
+@pytest.mark.parametrize("message", [PeerGone("b2", Incarnation(1)), RouteGone("@1"), AdminRequest(1, Incarnation(1))])
+def test_local_messages_and_base_classes_cannot_come_from_outside(message: Message) -> None:
     with pytest.raises(ProtocolError):
-        Codec().decode(frames(PeerGone("b2", Incarnation(1))))
+        Codec().decode(frames(message))
 
 
 def test_a_huge_length_costs_nothing() -> None:
@@ -225,7 +236,7 @@ def test_a_huge_length_costs_nothing() -> None:
 
 
 def test_an_error_code_that_nobody_knows_is_a_protocol_error() -> None:
-    strange = Consumed(1, [messages.ConsumedPartition(METADATA, 12345)])  # type: ignore[arg-type]
+    strange = Consumed(1, [ConsumedPartition(METADATA, 12345)])  # type: ignore[arg-type]
     with pytest.raises(ProtocolError):
         Codec().decode(frames(strange))
 
@@ -234,7 +245,8 @@ def test_clients_that_begin_at_the_same_moment_decode() -> None:
     """msgspec shows the incomplete description of a struct to other threads, and a decoder that uses it fails."""
     program = """
         import sys, threading
-        from barnabas.actors.messages import Envelope, FetchLeadership
+        from barnabas.actors.messages.envelope import Envelope
+        from barnabas.actors.messages.leadership import FetchLeadership
         from barnabas.transport.codec import Codec
 
         def begin():

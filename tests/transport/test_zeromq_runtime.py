@@ -10,7 +10,9 @@ import pytest
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import BrokerHeartbeat, Describe, Described, FetchLeadership, Leadership
+from barnabas.actors.messages.brokers import BrokerHeartbeat
+from barnabas.actors.messages.describe_cluster import Describe, Described
+from barnabas.actors.messages.leadership import FetchLeadership, Leadership
 from barnabas.client import Admin, Producer
 from barnabas.client.errors import BarnabasError, ForkedClient, NoBrokers
 from barnabas.client.zeromq_runtime import ZeroMqRuntime

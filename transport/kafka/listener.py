@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ...actors.broker.refused_batches import RefusedBatches
 from ...actors.kernel import Incarnation, Message, Millis
-from ...actors.messages import VERSION, Envelope
+from ...actors.messages.envelope import VERSION, Envelope
 from ...actors.messages.partial_reads import CheckRecords
 from ...actors.node import Node
 from ...storage.log.stored_records import StoredRecords

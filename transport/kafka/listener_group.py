@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 
 from ...actors.kernel import Millis
-from ...actors.messages import Envelope
+from ...actors.messages.envelope import Envelope
 from ...actors.node import Node
 from .listener import KafkaListener
 

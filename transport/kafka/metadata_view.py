@@ -13,7 +13,7 @@ from functools import lru_cache
 from shutil import disk_usage
 from typing import NamedTuple, Protocol
 
-from ...actors.messages import Partition, TopicId
+from ...actors.messages.envelope import Partition, TopicId
 from ...actors.metadata.image import MetadataImage
 from ...actors.metadata.state import BrokerState, PartitionState, TopicState
 from ...actors.replication.replica import Replica

@@ -28,7 +28,7 @@ from ...actors.groups.records import (
     decode_entry,
     grouped,
 )
-from ...actors.messages import TopicId
+from ...actors.messages.envelope import TopicId
 from ...actors.messages.groups import TopicPartitions
 from ...storage.disk.interface import Buffer
 from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers, rebuild, varint

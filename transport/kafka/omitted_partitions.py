@@ -11,7 +11,8 @@ paused or revoked costs only a few empty responses.
 from __future__ import annotations
 
 from ...actors.broker.reads import MAX_WAIT_MS
-from ...actors.messages import ConsumePartition, Partition
+from ...actors.messages.consume import ConsumePartition
+from ...actors.messages.envelope import Partition
 
 FIRST_WAIT_MS = 5
 

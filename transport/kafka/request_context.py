@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from ...actors.clients.commands import ClientCommand, Failure
 from ...actors.kernel import Message
-from ...actors.messages import Described, TopicId
+from ...actors.messages.describe_cluster import Described
+from ...actors.messages.envelope import TopicId
 from ...actors.messages.groups import GroupReply
 from .codec import Header, write_response
 from .wire import Records, Schema

@@ -11,7 +11,8 @@ import struct
 from typing import TYPE_CHECKING
 
 from ...actors.kernel import Payload
-from ...actors.messages import Partition, Produce, ProduceBatch, Produced
+from ...actors.messages.envelope import Partition
+from ...actors.messages.produce import Produce, ProduceBatch, Produced
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
 from ...storage.records.batch import HEADER_SIZE
 from .api_keys import APIS

@@ -30,7 +30,7 @@ import msgspec
 import zmq
 
 from ...actors.kernel import Address, node_of
-from ...actors.messages import Envelope
+from ...actors.messages.envelope import Envelope
 from ...storage.disk.interface import Buffer
 from ..codec import REFUSAL, AnotherVersion, Codec, ProtocolError
 from ..wrong_port import redirected_port
@@ -86,6 +86,10 @@ class Listener(Protocol):
         """The node at this endpoint runs another release. The endpoint is "" if the peer is a node or client that sent
         a request to this node.
         """
+        ...
+
+    def undecodable(self, origin: str, error: ProtocolError) -> None:
+        """A message from this endpoint or connection was dropped, because it is not valid."""
         ...
 
 
@@ -237,9 +241,10 @@ class Sockets:
             self.counters.malformed += 1
             self._refuse(line, label, error)
             return None
-        except ProtocolError:
+        except ProtocolError as error:
             if not self._follow_redirection(line, frames):
                 self.counters.malformed += 1
+                self._listener.undecodable(self._origin(line, label), error)
             return None
         if line.peer is not None:
             line.peer.used = self._loop.time()
@@ -348,6 +353,14 @@ class Sockets:
             assert label is not None, "only a DEALER's messages have no label"
             self._reply(self._routes.origin(label), REFUSAL, size_of(REFUSAL))
             self._listener.another_version("", error)
+
+    def _origin(self, line: _Line, label: zmq.Frame | None) -> str:
+        """Name the sender of a message without its envelope."""
+        if line.peer is not None:
+            return line.peer.endpoint
+        if label is not None and line is self._router:
+            return f"connection {label.bytes[:16].hex()}"
+        return "a broadcast"
 
     def _follow_redirection(self, line: _Line, frames: Sequence[Buffer]) -> bool:
         """If this is the answer of a Kafka port to a client, use the native port on the same host from now on. Requests

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from random import Random
 
 from ....actors.kernel import Actor, Address, Incarnation, Millis, node_of
-from ....actors.messages import Envelope
+from ....actors.messages.envelope import Envelope
 from ....actors.node import Node
 from ....storage.disk.interface import Disk
 

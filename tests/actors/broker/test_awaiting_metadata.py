@@ -5,15 +5,9 @@ from __future__ import annotations
 from barnabas.actors.broker import awaiting_metadata
 from barnabas.actors.broker.awaiting_metadata import AwaitingMetadata, MetadataWaitTimer
 from barnabas.actors.kernel import Address, Incarnation, Payload
-from barnabas.actors.messages import (
-    Consume,
-    ConsumePartition,
-    FindOffsets,
-    OffsetQuery,
-    Partition,
-    Produce,
-    ProduceBatch,
-)
+from barnabas.actors.messages.consume import Consume, ConsumePartition, FindOffsets, OffsetQuery
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.produce import Produce, ProduceBatch
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, PartitionCreated, TopicCreated
 from support.logs import P0

@@ -4,15 +4,8 @@ from __future__ import annotations
 
 from barnabas.actors.broker.lifecycle import LOGS_PER_MS, BrokerLifecycle, HeartbeatTimer, RegisterTimer
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
-    BrokerHeartbeat,
-    HeartbeatReply,
-    Partition,
-    RecoveredReplica,
-    Register,
-    Registered,
-    TopicId,
-)
+from barnabas.actors.messages.brokers import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
+from barnabas.actors.messages.envelope import Partition, TopicId
 from support.recording import Recording
 
 CONTROLLERS = {1: "c1", 2: "c2", 3: "c3"}

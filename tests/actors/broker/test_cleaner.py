@@ -17,7 +17,7 @@ from barnabas.actors.controller.controller import Controller
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.broker import CompactionFailed, LogBegunAnew, LogCompacted, LogDamaged, LogQuarantined
 from barnabas.actors.kernel import JobDone, JobId, Millis, Payload
-from barnabas.actors.messages import Produce, ProduceBatch, Produced
+from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import PartitionCreated, TopicCreated

@@ -12,20 +12,7 @@ from barnabas.actors.broker.coordinator_lookup import MAX_KEYS
 from barnabas.actors.controller.write_queue import refusal
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, Message, Millis, Payload, address
-from barnabas.actors.messages import (
-    CoordinatorsFound,
-    CreateInternalTopic,
-    CreateTopic,
-    DeleteTopic,
-    Describe,
-    FindCoordinator,
-    InternalTopicCreated,
-    Partition,
-    Produce,
-    ProduceBatch,
-    Produced,
-    TopicId,
-)
+from barnabas.actors.messages.admin import CreateTopic, DeleteTopic
 from barnabas.actors.messages.coordinator_logs import (
     AppendRecords,
     Committed,
@@ -35,8 +22,17 @@ from barnabas.actors.messages.coordinator_logs import (
     TermEnded,
     TopicsMoved,
 )
-from barnabas.actors.messages.coordinators import CoordinatorKind, CoordinatorPlace
-from barnabas.actors.messages.envelope import RouteGone
+from barnabas.actors.messages.coordinators import (
+    CoordinatorKind,
+    CoordinatorPlace,
+    CoordinatorsFound,
+    CreateInternalTopic,
+    FindCoordinator,
+    InternalTopicCreated,
+)
+from barnabas.actors.messages.describe_cluster import Describe
+from barnabas.actors.messages.envelope import Partition, RouteGone, TopicId
+from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
 from barnabas.actors.metadata.internal_topics import (
     GROUP_OFFSETS,
     INTERNAL_TOPICS,

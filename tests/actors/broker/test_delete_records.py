@@ -18,14 +18,9 @@ from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.clients.offset_lookup import OffsetLookup
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Context, Incarnation, Millis
-from barnabas.actors.messages import (
-    LATEST,
-    DeletedPartition,
-    DeletePartition,
-    DeleteRecords,
-    FetchPartition,
-    RecordsDeleted,
-)
+from barnabas.actors.messages.consume import LATEST
+from barnabas.actors.messages.delete_records import DeletedPartition, DeletePartition, DeleteRecords, RecordsDeleted
+from barnabas.actors.messages.replication import FetchPartition
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (

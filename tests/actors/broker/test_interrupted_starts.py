@@ -10,7 +10,8 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.broker.broker import Stop
-from barnabas.actors.messages import Envelope, Register
+from barnabas.actors.messages.brokers import Register
+from barnabas.actors.messages.envelope import Envelope
 from barnabas.simulation.world import World
 from barnabas.storage.checkpoint import RECOVERY_POINTS
 from support.cluster_world import MS, Cluster

@@ -13,25 +13,12 @@ import pytest
 from barnabas.actors.broker.pending_roles import PendingRoles
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Incarnation, Message, Millis, Payload
-from barnabas.actors.messages import (
-    LATEST,
-    VERSION,
-    Consume,
-    Consumed,
-    ConsumePartition,
-    DeletePartition,
-    DeleteRecords,
-    Envelope,
-    EpochQuery,
-    FindEpochEnds,
-    FindOffsets,
-    OffsetQuery,
-    Partition,
-    Produce,
-    ProduceBatch,
-    TopicId,
-)
+from barnabas.actors.messages.consume import LATEST, Consume, Consumed, ConsumePartition, FindOffsets, OffsetQuery
 from barnabas.actors.messages.coordinator_logs import AppendRecords, RecordsAppended
+from barnabas.actors.messages.delete_records import DeletePartition, DeleteRecords
+from barnabas.actors.messages.envelope import VERSION, Envelope, Partition, TopicId
+from barnabas.actors.messages.epoch_ends import EpochQuery, FindEpochEnds
+from barnabas.actors.messages.produce import Produce, ProduceBatch
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.actors.metadata.records import PartitionChanged
 from barnabas.actors.replication.round_robin import RoundRobin

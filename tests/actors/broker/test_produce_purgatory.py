@@ -7,7 +7,8 @@ import pytest
 from barnabas.actors.broker.produce_purgatory import ProducePurgatory
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Millis
-from barnabas.actors.messages import Partition, Produced
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.produce import Produced
 from support.logs import P0
 from support.recording import Recording
 

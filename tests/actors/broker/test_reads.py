@@ -8,7 +8,7 @@ from barnabas.actors.broker import reads
 from barnabas.actors.broker.reads import Reads, ReadTimer
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Millis
-from barnabas.actors.messages import (
+from barnabas.actors.messages.consume import (
     EARLIEST,
     LATEST,
     Consume,
@@ -19,8 +19,8 @@ from barnabas.actors.messages import (
     FoundOffset,
     OffsetQuery,
     OffsetsFound,
-    Partition,
 )
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.partial_reads import CheckRecords, ConsumePartly, PartlyConsumed
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import CorruptLog

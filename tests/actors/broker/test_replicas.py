@@ -11,7 +11,8 @@ from barnabas.actors.broker.log_directories import DAMAGED, DELETED, directory_o
 from barnabas.actors.broker.replicas import Replicas
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, JobDone
-from barnabas.actors.messages import FetchedPartition, Partition, TopicId
+from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.messages.replication import FetchedPartition
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.actors.replication.replica import Replica

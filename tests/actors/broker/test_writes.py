@@ -10,7 +10,8 @@ from barnabas.actors.broker import writes
 from barnabas.actors.broker.writes import AckTimer, Writes
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Millis, Payload
-from barnabas.actors.messages import Partition, Produce, ProduceBatch, Produced, ProducedBatch
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.records.batch import Record, encode_batch
 from support.limits import at_limit

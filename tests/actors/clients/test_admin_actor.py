@@ -8,7 +8,9 @@ from barnabas.actors.clients.admin import AdminActor, AdminCallbacks
 from barnabas.actors.clients.commands import Failure, MakeTopic
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import AdminDone, CreateTopic, Described, TopicId
+from barnabas.actors.messages.admin import AdminDone, CreateTopic
+from barnabas.actors.messages.describe_cluster import Described
+from barnabas.actors.messages.envelope import TopicId
 from support.client_world import ClientWorld
 
 

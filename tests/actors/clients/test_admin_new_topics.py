@@ -5,9 +5,9 @@ import pytest
 from barnabas.actors.clients.admin import CONFIRM_MS, AdminActor
 from barnabas.actors.clients.commands import DescribeCluster, QueryBroker
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import ConfigsDescribed, Describe, DescribeConfigs, Described, FetchLeadership
-from barnabas.actors.messages.admin import ConfigDescription, ConfigResource
-from barnabas.actors.messages.describe_cluster import TopicDescription
+from barnabas.actors.messages.admin import ConfigDescription, ConfigResource, ConfigsDescribed, DescribeConfigs
+from barnabas.actors.messages.describe_cluster import Describe, Described, TopicDescription
+from barnabas.actors.messages.leadership import FetchLeadership
 from support.client_world import ClientWorld
 
 pytestmark = pytest.mark.parametrize(

@@ -24,7 +24,7 @@ from barnabas.actors.clients.group_consumer import GroupConsumerActor
 from barnabas.actors.clients.group_member import MemberSettings
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message, Payload
-from barnabas.actors.messages import (
+from barnabas.actors.messages.consume import (
     EARLIEST,
     LATEST,
     Consume,
@@ -33,8 +33,8 @@ from barnabas.actors.messages import (
     FindOffsets,
     FoundOffset,
     OffsetsFound,
-    Partition,
 )
+from barnabas.actors.messages.envelope import Partition
 from barnabas.storage.records.batch import Record, encode_batch
 from support.client_world import ClientWorld
 from support.consumer_outcomes import Shelf

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from barnabas.actors.clients.commands import AssignTopics, ChunksConsumed, Start
 from barnabas.actors.clients.consumer import ConsumerActor
 from barnabas.actors.clients.consumer_callbacks import ConsumerSettings
-from barnabas.actors.messages import EARLIEST
+from barnabas.actors.messages.consume import EARLIEST
 from support.client_world import ClientWorld
 from support.consumer_outcomes import Shelf
 

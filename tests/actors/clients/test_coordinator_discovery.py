@@ -7,18 +7,9 @@ from __future__ import annotations
 from barnabas.actors.clients.coordinator_discovery import FIND_AGAIN_MS, CoordinatorDiscovery
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
-    BrokerPlace,
-    CoordinatorsFound,
-    FetchLeadership,
-    FindCoordinator,
-    Leadership,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
-)
-from barnabas.actors.messages.coordinators import CoordinatorPlace
+from barnabas.actors.messages.coordinators import CoordinatorPlace, CoordinatorsFound, FindCoordinator
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
 from support.recording import Recording
 

@@ -7,21 +7,19 @@ from barnabas.actors.clients.coordinator_requests import ANSWER_MS, CoordinatorR
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
-from barnabas.actors.messages import (
-    BrokerPlace,
-    FetchLeadership,
-    FindCoordinator,
+from barnabas.actors.messages.coordinators import FindCoordinator
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.group_admin import (
+    CONSUMER,
+    DeleteGroup,
+    DescribeGroup,
     GroupDeleted,
     GroupDescribed,
+    GroupListing,
     GroupsListed,
-    Leadership,
     ListGroups,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
 )
-from barnabas.actors.messages.group_admin import CONSUMER, DeleteGroup, DescribeGroup, GroupListing
+from barnabas.actors.messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from support.recording import Recording
 

@@ -9,22 +9,10 @@ from barnabas.actors.clients.delete_records import ANSWER_MS, DeletionRequests
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.clients.offset_lookup import OffsetLookup
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
-    LATEST,
-    BrokerPlace,
-    DeletedPartition,
-    DeleteRecords,
-    FetchLeadership,
-    FindOffsets,
-    FoundOffset,
-    Leadership,
-    OffsetsFound,
-    Partition,
-    PartitionLeader,
-    RecordsDeleted,
-    TopicId,
-    TopicName,
-)
+from barnabas.actors.messages.consume import LATEST, FindOffsets, FoundOffset, OffsetsFound
+from barnabas.actors.messages.delete_records import DeletedPartition, DeleteRecords, RecordsDeleted
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
 from support.processor_time import processor_time
 from support.recording import Recording
 

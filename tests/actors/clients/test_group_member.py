@@ -13,19 +13,20 @@ from barnabas.actors.clients.group_member import ANSWER_MS, BRISK_MS, UNRELEASED
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Context, Timer
-from barnabas.actors.messages import (
-    BrokerPlace,
-    CommitOffsets,
-    FindCoordinator,
+from barnabas.actors.messages.coordinators import FindCoordinator
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.groups import (
+    JOINING,
+    LEAVING,
+    LEAVING_FOR_A_WHILE,
     GroupHeartbeat,
     GroupHeartbeatDone,
-    Leadership,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
+    Plan,
+    PlanTask,
+    TopicPartitions,
 )
-from barnabas.actors.messages.groups import JOINING, LEAVING, LEAVING_FOR_A_WHILE, Plan, PlanTask, TopicPartitions
+from barnabas.actors.messages.leadership import BrokerPlace, Leadership, PartitionLeader
+from barnabas.actors.messages.offsets import CommitOffsets
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from support.recording import Recording
 

@@ -7,12 +7,12 @@ from hypothesis import strategies as st
 
 from barnabas.actors.clients.leadership_cache import SUCCESSION_JITTER_MS, LeadershipCache
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
-from barnabas.actors.messages import (
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.leadership import (
     BrokerPlace,
     FetchLeadership,
     Leadership,
     LeadershipUpdate,
-    Partition,
     PartitionLeader,
 )
 from support.client_world import ClientWorld

@@ -20,7 +20,7 @@ from barnabas.actors.clients.observer import (
 )
 from barnabas.actors.event_feed import EventFeed, EventLogged
 from barnabas.actors.kernel import Actor, Address, Event
-from barnabas.actors.messages import Measured, ReplicaMeasure
+from barnabas.actors.messages.metrics import Measured, ReplicaMeasure
 from barnabas.client.observer import Observer
 from barnabas.cluster import Cluster as RealCluster
 from barnabas.cluster.directory.event_file import RecordedEvent, happened

@@ -8,19 +8,9 @@ from functools import partial
 from barnabas.actors.clients.leadership_cache import FetchDue, LeadershipCache
 from barnabas.actors.clients.offset_lookup import LEADERLESS_MS, OffsetLookup, OffsetLookupRequest
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
-    LATEST,
-    BrokerPlace,
-    FetchLeadership,
-    FindOffsets,
-    FoundOffset,
-    Leadership,
-    OffsetsFound,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
-)
+from barnabas.actors.messages.consume import LATEST, FindOffsets, FoundOffset, OffsetsFound
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
 from support.processor_time import processor_time
 from support.recording import Recording
 

@@ -8,17 +8,9 @@ from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.clients.producer_callbacks import ProducerSettings
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message, Payload
-from barnabas.actors.messages import (
-    FetchLeadership,
-    GiveProducerId,
-    Leadership,
-    Partition,
-    PeerBack,
-    PeerGone,
-    Produce,
-    Produced,
-    ProducedBatch,
-)
+from barnabas.actors.messages.envelope import Partition, PeerBack, PeerGone
+from barnabas.actors.messages.leadership import FetchLeadership, Leadership
+from barnabas.actors.messages.produce import GiveProducerId, Produce, Produced, ProducedBatch
 from barnabas.storage.records.batch import Record, parse_header
 from support.client_world import LOCAL, ClientWorld
 from support.producer_outcomes import Outcomes

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from barnabas.actors.clients.accumulator import BATCH_OVERHEAD, Batch
 from barnabas.actors.clients.record_columns import RecordColumns, records_of, rows_of, size_of
 from barnabas.actors.kernel import Millis
-from barnabas.actors.messages import Partition, TopicId
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.storage.records.batch import RawRecord, decode_batch, encode_batch
 
 FIELD = st.none() | st.binary(max_size=20)

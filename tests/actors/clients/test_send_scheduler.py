@@ -5,7 +5,8 @@ from __future__ import annotations
 from barnabas.actors.clients.commands import Flush, SendRecords
 from barnabas.actors.clients.send_scheduler import PACE, PATIENCE_MS
 from barnabas.actors.kernel import Incarnation, Message
-from barnabas.actors.messages import PeerGone, Produce, Produced
+from barnabas.actors.messages.envelope import PeerGone
+from barnabas.actors.messages.produce import Produce, Produced
 from barnabas.storage.records.batch import Record, parse_header
 from support.client_world import ClientWorld
 from support.producer_scene import ready, send, silence

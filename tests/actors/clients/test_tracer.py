@@ -10,7 +10,8 @@ import pytest
 from barnabas import Cluster as RealCluster
 from barnabas.actors.clients.commands import Failure, Why
 from barnabas.actors.clients.tracer import Trace, TracerActor
-from barnabas.actors.messages import PartitionDescription, ReplicaMeasure
+from barnabas.actors.messages.describe_cluster import PartitionDescription
+from barnabas.actors.messages.metrics import ReplicaMeasure
 from barnabas.cli.main import main
 from barnabas.client.errors import Refused, UnknownTopic
 from barnabas.client.tracer import Tracer

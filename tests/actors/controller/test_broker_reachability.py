@@ -9,7 +9,7 @@ import pytest
 from barnabas.actors.controller.broker_reachability import BrokerReachability
 from barnabas.actors.events.controller import BrokerFencedEvent, BrokerUnfencedEvent
 from barnabas.actors.kernel import Incarnation, Millis
-from barnabas.actors.messages import BrokerHeartbeat
+from barnabas.actors.messages.brokers import BrokerHeartbeat
 from barnabas.simulation.network import HostileNetwork, NetworkRates
 from support.cluster_world import NODES, Cluster
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from barnabas.actors.controller.broker_sessions import BrokerSessions
 from barnabas.actors.kernel import Incarnation, Millis
-from barnabas.actors.messages import BrokerHeartbeat
+from barnabas.actors.messages.brokers import BrokerHeartbeat
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced
 

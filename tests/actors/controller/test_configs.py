@@ -6,8 +6,15 @@ import pytest
 
 from barnabas.actors.controller.configs import describe_configs, follow_file
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import AdminDone, AlterConfigs, CreateTopic, DescribeConfigs
-from barnabas.actors.messages.admin import ConfigEntry, ConfigResource, ConfigSource
+from barnabas.actors.messages.admin import (
+    AdminDone,
+    AlterConfigs,
+    ConfigEntry,
+    ConfigResource,
+    ConfigSource,
+    CreateTopic,
+    DescribeConfigs,
+)
 from barnabas.actors.metadata import broker_configs
 from barnabas.actors.metadata.records import ClusterDefaults
 from barnabas.actors.metadata.topic_configs import validate

@@ -16,30 +16,22 @@ from barnabas.actors.events.controller import (
     TopicCreatedEvent,
 )
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import (
-    AdminDone,
+from barnabas.actors.messages.admin import AdminDone, CreateTopic, DeleteTopic
+from barnabas.actors.messages.brokers import (
     AlterPartition,
     BrokerHeartbeat,
-    CreateTopic,
-    DeleteTopic,
-    Describe,
-    Described,
-    FetchLeadership,
-    FetchMetadata,
     HeartbeatReply,
     IsrChange,
-    Leadership,
-    LeadershipUpdate,
-    MetadataRange,
-    MetadataSnapshot,
-    MetadataUpdate,
     PartitionsAltered,
-    PeerGone,
     ProducerIdsReserved,
     Register,
     Registered,
     ReserveProducerIds,
 )
+from barnabas.actors.messages.describe_cluster import Describe, Described
+from barnabas.actors.messages.envelope import PeerGone
+from barnabas.actors.messages.leadership import FetchLeadership, Leadership, LeadershipUpdate
+from barnabas.actors.messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate
 from barnabas.actors.metadata.codec import decode_batches, encode_records
 from barnabas.actors.metadata.image import ImpossibleRecord, MetadataImage, load_latest
 from barnabas.actors.metadata.records import BrokerFenced, LeaderChanged

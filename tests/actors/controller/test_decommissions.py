@@ -7,14 +7,14 @@ import pytest
 from barnabas.actors.controller.decommissions import MOVES_AT_ONCE, drain_on, is_draining
 from barnabas.actors.controller.periodic_tasks import PeriodicTasks, PeriodicTaskTimer, balance_leaders
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
+from barnabas.actors.messages.admin import (
     AlterConfigs,
     CreateTopic,
     DrainBroker,
+    PartitionTarget,
     Reassign,
     RemoveBroker,
 )
-from barnabas.actors.messages.admin import PartitionTarget
 from barnabas.actors.metadata.image import MetadataImage
 from support.administered import CLIENT, Administered
 from support.config_changes import changes

@@ -7,7 +7,7 @@ import pytest
 from barnabas.actors.controller.partition_elections import Restart, registration_changes
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import CreateTopic, ElectLeaders, PartitionsDone
+from barnabas.actors.messages.admin import CreateTopic, ElectLeaders, PartitionsDone
 from barnabas.actors.metadata.image import ImpossibleRecord
 from barnabas.actors.metadata.records import BrokerRegistered, PartitionChanged
 from support.administered import CLIENT, Administered

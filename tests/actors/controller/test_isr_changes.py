@@ -7,7 +7,8 @@ import pytest
 from barnabas.actors.controller.isr_changes import alter
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import AlteredPartition, AlterPartition, IsrChange, Partition, PartitionsAltered, TopicId
+from barnabas.actors.messages.brokers import AlteredPartition, AlterPartition, IsrChange, PartitionsAltered
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (
     BrokerFenced,

@@ -10,8 +10,7 @@ import pytest
 
 from barnabas.actors.controller.configs import topic_entries
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import AlterConfigs, CreateTopic, DeleteTopic
-from barnabas.actors.messages.admin import ConfigChange
+from barnabas.actors.messages.admin import AlterConfigs, ConfigChange, CreateTopic, DeleteTopic
 from barnabas.actors.metadata.broker_configs import TOPIC_NAMES
 from barnabas.actors.metadata.topic_configs import DEFINITIONS
 from support.administered import CLIENT, Administered

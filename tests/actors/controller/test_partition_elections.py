@@ -21,7 +21,8 @@ from barnabas.actors.controller.partition_elections import (
     unfence_changes,
 )
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import Partition, RecoveredReplica, TopicId
+from barnabas.actors.messages.brokers import RecoveredReplica
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (
     BrokerFenced,

@@ -8,13 +8,15 @@ import pytest
 
 from barnabas.actors.controller.reassignments import list_reassignments
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import (
+from barnabas.actors.messages.admin import (
+    MAX_PER_REQUEST,
     CreateTopic,
+    ElectLeaders,
     ListReassignments,
     PartitionsDone,
+    PartitionTarget,
     Reassign,
 )
-from barnabas.actors.messages.admin import MAX_PER_REQUEST, ElectLeaders, PartitionTarget
 from support.administered import CLIENT, Administered
 from support.limits import at_limit
 

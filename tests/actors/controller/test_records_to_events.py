@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from barnabas.actors.controller.records_to_events import events_of_records
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import Partition, TopicId
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (
     BrokerFenced,

@@ -7,7 +7,7 @@ from itertools import count
 import pytest
 
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import CreateTopic, DeleteTopic
+from barnabas.actors.messages.admin import CreateTopic, DeleteTopic
 from barnabas.actors.metadata.image import REMEMBERED_MS, MetadataImage
 from support.administered import CLIENT, Administered
 

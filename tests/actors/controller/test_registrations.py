@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import (
+from barnabas.actors.messages.brokers import (
     AlterReplicaState,
     BrokerHeartbeat,
     HeartbeatReply,
-    PeerGone,
     Register,
     Registered,
     ReportDamage,
 )
+from barnabas.actors.messages.envelope import PeerGone
 from support.controller_scene import Scene
 
 

@@ -13,8 +13,7 @@ from barnabas.actors.controller.controller import Controller
 from barnabas.actors.controller.snapshotting import Snapshots
 from barnabas.actors.events.controller import MetadataLogTrimmed, MetadataSnapshotLoaded, MetadataSnapshotSkipped
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import AlterConfigs
-from barnabas.actors.messages.admin import ConfigChange
+from barnabas.actors.messages.admin import AlterConfigs, ConfigChange
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import LeaderChanged, ProducerIdsTaken
 from barnabas.actors.metadata.snapshot import bases, path_of

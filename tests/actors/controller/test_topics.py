@@ -8,8 +8,8 @@ import pytest
 
 from barnabas.actors.controller.topics import MAX_NAME, MAX_PARTITIONS, name_problem, new_topic_id
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import CreatePartitions, CreateTopic, DeleteTopic, TopicId
-from barnabas.actors.messages.admin import AdminRequest
+from barnabas.actors.messages.admin import AdminRequest, CreatePartitions, CreateTopic, DeleteTopic
+from barnabas.actors.messages.envelope import TopicId
 from barnabas.actors.metadata.image import MetadataImage
 from support.administered import CLIENT, Administered
 from support.controller_scene import Scene

@@ -7,11 +7,10 @@ import pytest
 from barnabas.actors.controller.write_queue import MAX_QUEUE, ControllerResult, WriteQueue, WriteRequest, refusal
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Context, Incarnation
-from barnabas.actors.messages import (
-    AdminDone,
+from barnabas.actors.messages.admin import AdminDone, DeleteTopic
+from barnabas.actors.messages.brokers import (
     AlterPartition,
     BrokerHeartbeat,
-    DeleteTopic,
     PartitionsAltered,
     ProducerIdsReserved,
     ReserveProducerIds,

@@ -8,24 +8,25 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
-from barnabas.actors.messages import (
-    CommitOffsets,
+from barnabas.actors.messages.classic_groups import (
+    GroupJoined,
+    GroupLeft,
+    JoinGroup,
+    JoinProtocol,
+    LeaveGroup,
+    LeavingMember,
+)
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.group_admin import (
     DeleteGroup,
     DescribeGroup,
     GroupDeleted,
     GroupDescribed,
-    GroupHeartbeat,
-    GroupHeartbeatDone,
-    GroupJoined,
-    GroupLeft,
     GroupsListed,
-    JoinGroup,
-    LeaveGroup,
     ListGroups,
-    Partition,
 )
-from barnabas.actors.messages.classic_groups import JoinProtocol, LeavingMember
-from barnabas.actors.messages.offsets import NewOffset
+from barnabas.actors.messages.groups import GroupHeartbeat, GroupHeartbeatDone
+from barnabas.actors.messages.offsets import CommitOffsets, NewOffset
 from support.classic_scene import RANGE, STICKY, Classic, formed
 from support.group_scene import ORDERS, Scene
 

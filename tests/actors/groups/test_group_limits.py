@@ -8,8 +8,8 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_result import MAX_MEMBER_BYTES, MAX_NAME
 from barnabas.actors.groups.coordinator_shard import MAX_PARKED
 from barnabas.actors.groups.offsets import MAX_GROUP_OFFSETS, MAX_OFFSETS
-from barnabas.actors.messages import CommitOffsets, Partition, TopicId, TopicName
-from barnabas.actors.messages.offsets import MAX_OFFSET_METADATA, NewOffset
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.offsets import MAX_OFFSET_METADATA, CommitOffsets, NewOffset
 from support.classic_scene import Classic
 from support.group_scene import ORDERS, Scene
 from support.limits import at_limit

@@ -6,22 +6,18 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
-from barnabas.actors.messages import (
+from barnabas.actors.messages.coordinator_logs import Committed
+from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.messages.group_admin import DeleteGroup, DescribeGroup, GroupDeleted, GroupDescribed
+from barnabas.actors.messages.offsets import (
     CommitOffsets,
-    DeleteGroup,
     DeleteOffsets,
-    DescribeGroup,
     FetchOffsets,
-    GroupDeleted,
-    GroupDescribed,
+    NewOffset,
     OffsetsCommitted,
     OffsetsDeleted,
     OffsetsFetched,
-    Partition,
-    TopicId,
 )
-from barnabas.actors.messages.coordinator_logs import Committed
-from barnabas.actors.messages.offsets import NewOffset
 from support.group_scene import HOME, ORDERS, PENS, Scene, everything, settle
 
 # --- Offsets ---

@@ -10,9 +10,10 @@ import pytest
 
 from barnabas.actors.groups.records import Entry, Key, encode_entries
 from barnabas.actors.groups.state import Group, GroupStates
-from barnabas.actors.messages import DeleteGroup, DeleteOffsets, Partition, TopicName
 from barnabas.actors.messages.coordinator_logs import TermBegan
-from barnabas.actors.messages.offsets import NewOffset
+from barnabas.actors.messages.envelope import Partition, TopicName
+from barnabas.actors.messages.group_admin import DeleteGroup
+from barnabas.actors.messages.offsets import DeleteOffsets, NewOffset
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.storage.records.batch import decode_batch
 from support.classic_scene import RANGE, STICKY, Classic

@@ -8,7 +8,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_shard import RETURN_MS
 from barnabas.actors.groups.group_coordinator import DeadlineTimer
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
-from barnabas.actors.messages import JoinGroup
+from barnabas.actors.messages.classic_groups import JoinGroup
 from barnabas.actors.messages.coordinator_logs import TermBegan
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from support.classic_scene import Classic

@@ -15,18 +15,19 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.groups import GroupConverted, MemberGone
 from barnabas.actors.groups.consumer_protocol import assigned_partitions, encode_assignment, owned_partitions
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
-from barnabas.actors.messages import (
+from barnabas.actors.messages.classic_groups import (
     ClassicHeartbeat,
-    DescribeGroup,
-    GroupDescribed,
     GroupJoined,
     GroupLeft,
     GroupSynced,
     JoinGroup,
+    JoinProtocol,
     LeaveGroup,
+    LeavingMember,
+    SyncAssignment,
     SyncGroup,
 )
-from barnabas.actors.messages.classic_groups import JoinProtocol, LeavingMember, SyncAssignment
+from barnabas.actors.messages.group_admin import DescribeGroup, GroupDescribed
 from barnabas.actors.messages.groups import GroupReply
 from barnabas.storage.records.batch import decode_batch
 from support.classic_scene import Classic, subscription

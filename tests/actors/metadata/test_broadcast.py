@@ -3,15 +3,9 @@
 from __future__ import annotations
 
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import (
-    BrokerPlace,
-    LeadershipUpdate,
-    MetadataUpdate,
-    Partition,
-    PartitionLeader,
-    TopicId,
-    TopicName,
-)
+from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.leadership import BrokerPlace, LeadershipUpdate, PartitionLeader
+from barnabas.actors.messages.metadata import MetadataUpdate
 from barnabas.actors.metadata.broadcast import Publisher
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from barnabas.actors.controller.partition_elections import Restart, fence_changes, registration_changes, unfence_changes
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import Partition, TopicId
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.codec import decode_batches, encode_records
 from barnabas.actors.metadata.image import REMEMBERED_MS, ImpossibleRecord, MetadataImage, load_latest
 from barnabas.actors.metadata.records import (

@@ -5,12 +5,15 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import Partition, TopicId
-from barnabas.actors.metadata.codec import UnreadableMetadata, decode_batches, encode_records
+from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.metadata.codec import RECORDS, UnreadableMetadata, decode_batches, encode_records
 from barnabas.actors.metadata.records import (
     LEVEL,
+    BrokerDraining,
     BrokerFenced,
     BrokerRegistered,
+    BrokerRemoved,
+    BrokersConfigured,
     BrokerStopping,
     BrokerUnfenced,
     ClusterDefaults,
@@ -20,6 +23,7 @@ from barnabas.actors.metadata.records import (
     PartitionCreated,
     ProducerIdsTaken,
     RequestDone,
+    TopicConfigured,
     TopicCreated,
     TopicDeleted,
 )
@@ -39,10 +43,15 @@ ALL: list[MetadataRecord] = [
     PartitionChanged(Partition(T, 0), -1, 1, 1, [], [1], [2]),
     ProducerIdsTaken(1, 1000),
     RequestDone(Incarnation(9), 1, 0, "", T, 5),
+    TopicConfigured(T, {"retention.ms": "5"}),
+    BrokersConfigured(-1, {"log.retention.ms": "6"}),
+    BrokerDraining(1, True),
+    BrokerRemoved(1, 2),
 ]
 
 
 def test_every_record_comes_back_as_it_was() -> None:
+    assert {type(record) for record in ALL} == set(RECORDS)
     assert decode_batches(encode_records(ALL, base_offset=10, leader_epoch=3)) == [(10, 3, ALL)]
 
 

@@ -13,14 +13,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from barnabas.actors.kernel import Actor, Address, Incarnation, Message, Payload, Timer
-from barnabas.actors.messages import (
-    FetchMetadata,
-    MetadataRange,
-    MetadataSnapshot,
-    MetadataUpdate,
-    Partition,
-    TopicId,
-)
+from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate
 from barnabas.actors.metadata.codec import decode_batches, encode_records
 from barnabas.actors.metadata.follower import MAX_EARLY, MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage

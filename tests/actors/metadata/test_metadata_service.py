@@ -6,15 +6,10 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import (
-    Describe,
-    FetchLeadership,
-    FetchMetadata,
-    MetadataRange,
-    MetadataSnapshot,
-    Partition,
-    TopicId,
-)
+from barnabas.actors.messages.describe_cluster import Describe
+from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.messages.leadership import FetchLeadership
+from barnabas.actors.messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot
 from barnabas.actors.metadata.codec import decode_batches, encode_records
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, PartitionCreated, TopicCreated

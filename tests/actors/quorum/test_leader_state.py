@@ -7,7 +7,8 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.kernel import Address, Millis
-from barnabas.actors.messages import METADATA, Fetch, Fetched, FetchPartition
+from barnabas.actors.messages.envelope import METADATA
+from barnabas.actors.messages.replication import Fetch, Fetched, FetchPartition
 from barnabas.actors.quorum.config import RaftConfig
 from barnabas.actors.quorum.leader_state import LeaderState
 from barnabas.actors.quorum.log import LogBase

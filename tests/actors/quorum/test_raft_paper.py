@@ -6,16 +6,9 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.controller import QuorumLeaderElected, QuorumLeaderResigned
-from barnabas.actors.messages import (
-    METADATA,
-    EndEpoch,
-    Fetch,
-    Fetched,
-    FetchedPartition,
-    FetchPartition,
-    Vote,
-    Voted,
-)
+from barnabas.actors.messages.envelope import METADATA
+from barnabas.actors.messages.quorum import EndEpoch, Vote, Voted
+from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition
 from barnabas.actors.quorum.config import ElectionTimer, LeaderTimer
 from barnabas.actors.quorum.state import read
 from support.logs import P0

@@ -3,7 +3,9 @@
 import pytest
 
 from barnabas.actors.kernel import Payload
-from barnabas.actors.messages import Fetch, Partition, Produce, ProduceBatch
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.produce import Produce, ProduceBatch
+from barnabas.actors.messages.replication import Fetch
 from barnabas.actors.metadata.records import PartitionChanged
 from barnabas.storage.records.batch import Record, encode_batch
 from support.script_world import TOPIC, WALL_MS, ScriptWorld

@@ -13,7 +13,8 @@ from hypothesis import strategies as st
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Message, Millis, Payload
-from barnabas.actors.messages import Fetch, Fetched, FetchedPartition, FetchPartition, Partition, Synced
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition, Synced
 from barnabas.actors.replication.fetch_sessions import FetchSessions, FetchSessionTimer, HighWatermarkTimer
 from barnabas.actors.replication.fetcher import Fetcher, FetcherTimer, RestTimer
 from barnabas.actors.replication.follower_role import FollowerRole

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Millis
-from barnabas.actors.messages import Fetch, Fetched, FetchedPartition, Partition, Synced
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartition, Synced
 from barnabas.actors.replication.fetcher import (
     FIRST_REST_MS,
     MAX_DOUBLINGS,

@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Payload
-from barnabas.actors.messages import FetchedPartition
+from barnabas.actors.messages.replication import FetchedPartition
 from barnabas.actors.replication.follower_role import FollowerRole
 from barnabas.storage.disk.interface import Generation
 from barnabas.storage.log.log import Log

@@ -5,7 +5,8 @@ for its own proposal.
 from __future__ import annotations
 
 from barnabas.actors.kernel import Address
-from barnabas.actors.messages import AlterPartition, IsrChange, Partition
+from barnabas.actors.messages.brokers import AlterPartition, IsrChange
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.replication.isr_proposals import AT_ONCE, IsrProposals, ProposalTimer
 from support.logs import P0
 from support.recording import Recording

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Millis
-from barnabas.actors.messages import FetchPartition
+from barnabas.actors.messages.replication import FetchPartition
 from barnabas.actors.replication.leader_role import Divergence, LeaderRole, majority
 from support.logs import P0, grow, new_log
 

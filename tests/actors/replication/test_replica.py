@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from barnabas.actors.kernel import Millis
-from barnabas.actors.messages import FetchPartition, IsrChange
+from barnabas.actors.messages.brokers import IsrChange
+from barnabas.actors.messages.replication import FetchPartition
 from barnabas.actors.replication.replica import PartitionLeaderRole, Replica
 from barnabas.storage.disk.interface import Generation
 from barnabas.storage.log.log import Log

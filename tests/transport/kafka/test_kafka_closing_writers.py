@@ -12,8 +12,8 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import Produce
 from barnabas.actors.messages.envelope import RouteGone
+from barnabas.actors.messages.produce import Produce
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, write_request
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest

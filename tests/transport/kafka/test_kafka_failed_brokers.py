@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from barnabas.actors.kernel import Incarnation
-from barnabas.actors.messages import Partition, TopicId
+from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.records import (
     BrokerFenced,
     BrokerRegistered,

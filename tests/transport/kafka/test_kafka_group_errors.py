@@ -6,7 +6,9 @@ import pytest
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_result import REPLIES
-from barnabas.actors.messages import ClassicHeartbeatDone, GroupsListed, GroupSynced, OffsetsFetched
+from barnabas.actors.messages.classic_groups import ClassicHeartbeatDone, GroupSynced
+from barnabas.actors.messages.group_admin import GroupsListed
+from barnabas.actors.messages.offsets import OffsetsFetched
 from barnabas.transport.kafka.apis.group_errors import known_error
 
 LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS

@@ -15,11 +15,7 @@ import psutil
 import pytest
 
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages import (
-    Consume,
-    Consumed,
-    OffsetsFound,
-)
+from barnabas.actors.messages.consume import Consume, Consumed, OffsetsFound
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, write_request
 from barnabas.transport.kafka.limits import READ_AHEAD_BYTES, WRITE_AHEAD, Limits

@@ -7,7 +7,7 @@ import pytest
 
 from barnabas.actors.broker.refused_batches import RefusedBatches
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages import Produced, ProducedBatch
+from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.apis.produce import produce
 from barnabas.transport.kafka.codec import Header, read_header, read_request, write_request

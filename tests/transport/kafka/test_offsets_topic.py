@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from barnabas import Admin, Cluster
 from barnabas.actors.groups import records as stored
 from barnabas.actors.groups.records import Entry, OffsetKey, OffsetValue, encode_entries
-from barnabas.actors.messages import Partition
 from barnabas.actors.messages.classic_groups import JoinProtocol
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
 from barnabas.storage.records.batch import (
     DELETE_HORIZON,

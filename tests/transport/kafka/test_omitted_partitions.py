@@ -7,7 +7,8 @@ import time
 import pytest
 
 from barnabas import Cluster
-from barnabas.actors.messages import ConsumePartition, Partition
+from barnabas.actors.messages.consume import ConsumePartition
+from barnabas.actors.messages.envelope import Partition
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.omitted_partitions import OmittedPartitions
 from support.kafka_client import KafkaClient, batch, values

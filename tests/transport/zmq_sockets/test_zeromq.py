@@ -19,7 +19,10 @@ import zmq
 
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Message, Payload, node_of
-from barnabas.actors.messages import VERSION, HeartbeatReply, MetadataUpdate, PeerBack, PeerGone, Reborn
+from barnabas.actors.messages.brokers import HeartbeatReply
+from barnabas.actors.messages.envelope import VERSION, PeerBack, PeerGone, Reborn
+from barnabas.actors.messages.metadata import MetadataUpdate
+from barnabas.transport.node_loop import UNDECODABLE_FILE
 from barnabas.transport.zmq_sockets.options import new_context, new_socket
 from barnabas.transport.zmq_sockets.peers import Peer
 from barnabas.transport.zmq_sockets.send_budget import MAX_AGE, MAX_FRAME, MAX_MESSAGE, PEER_BYTES, Counters
@@ -187,6 +190,7 @@ GOOD = frames_of(beat(1))[0]
     ],
     ids=lambda frames: f"{len(frames)} frames, {len(frames[0])} bytes",
 )
+@pytest.mark.undecodable
 def test_what_is_no_message_is_counted_and_dropped(frames: list[bytes]) -> None:
     with start(bind=ANY_PORT) as server, start() as client, raw(zmq.DEALER, server.endpoint) as peer:
         peer.send_multipart(frames)
@@ -196,6 +200,20 @@ def test_what_is_no_message_is_counted_and_dropped(frames: list[bytes]) -> None:
         assert still_serves(server, client)
 
 
+@pytest.mark.undecodable
+def test_the_first_undecodable_message_of_each_route_is_reported() -> None:
+    logged: list[str] = []
+    with start(bind=ANY_PORT, log=logged.append) as server:
+        for name in (b"BrokerHeartbeax", b"BrokerHeartbea\n"):
+            with raw(zmq.DEALER, server.endpoint) as peer:
+                for frame in (GOOD.replace(b"BrokerHeartbeat", name), b"more", GOOD):
+                    peer.send(frame)
+                assert server.box.hear()[1] == beat(1)
+    assert len(logged) == 2 and "BrokerHeartbeax" in logged[0] and "\n" not in logged[1]
+    assert Path(os.environ[UNDECODABLE_FILE]).read_text().splitlines() == logged
+
+
+@pytest.mark.undecodable
 def test_what_only_the_process_itself_may_say_does_not_come_from_outside() -> None:
     with start(bind=ANY_PORT) as server, raw(zmq.DEALER, server.endpoint) as peer:
         frame = frames_of(Reborn())[0].replace(b"\xa6Reborn", b"\xa8PeerGone")
@@ -206,6 +224,7 @@ def test_what_only_the_process_itself_may_say_does_not_come_from_outside() -> No
 
 
 @pytest.mark.parametrize("kind", [zmq.REQ, zmq.PUSH, zmq.PUB, zmq.SUB, zmq.PAIR, zmq.ROUTER])
+@pytest.mark.undecodable
 def test_sockets_of_other_kinds_do_no_harm(kind: int) -> None:
     with start(bind=ANY_PORT, broadcast=ANY_PORT) as server, start() as client:
         for endpoint in (server.endpoint, server.shell.broadcast_endpoint):
@@ -231,6 +250,7 @@ def test_sockets_of_other_kinds_do_no_harm(kind: int) -> None:
     ],
     ids=["http", "tls", "zeros", "ones", "random"],
 )
+@pytest.mark.undecodable
 def test_bytes_that_are_no_zeromq_do_no_harm(data: bytes) -> None:
     with start(bind=ANY_PORT) as server, start() as client:
         address = ("127.0.0.1", int(server.endpoint.rpartition(":")[2]))

@@ -16,7 +16,8 @@ from msgspec.structs import replace
 
 from ....actors.errors import ErrorCode
 from ....actors.kernel import Payload
-from ....actors.messages import Consume, Consumed, ConsumedPartition, ConsumePartition, Partition, TopicId
+from ....actors.messages.consume import Consume, Consumed, ConsumedPartition, ConsumePartition
+from ....actors.messages.envelope import Partition, TopicId
 from ....actors.messages.partial_reads import ConsumePartly, PartlyConsumed
 from ....actors.metadata.internal_topics import GROUP_OFFSETS
 from ..messages.fetch import (

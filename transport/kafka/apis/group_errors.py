@@ -7,8 +7,10 @@ these errors for each API, and raise the others to the application.
 from __future__ import annotations
 
 from ....actors.errors import ErrorCode
-from ....actors.messages import ClassicHeartbeatDone, GroupsListed, GroupSynced, OffsetsFetched
+from ....actors.messages.classic_groups import ClassicHeartbeatDone, GroupSynced
+from ....actors.messages.group_admin import GroupsListed
 from ....actors.messages.groups import GroupReply
+from ....actors.messages.offsets import OffsetsFetched
 
 _INSTEAD: dict[tuple[type, ErrorCode], ErrorCode] = {
     # The member keeps its partitions: no coordinator can give them away before this one has loaded the group.

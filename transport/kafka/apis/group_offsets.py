@@ -10,7 +10,7 @@ offset, and -1 for the latest.
 from __future__ import annotations
 
 from ....actors.errors import ErrorCode
-from ....actors.messages import Partition
+from ....actors.messages.envelope import Partition
 from ....actors.messages.offsets import (
     CommitOffsets,
     CommittedOffset,

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from ....actors.errors import ErrorCode
-from ....actors.messages import Partition
 from ....actors.messages.admin import DescribeLogs, LogsDescribed
 from ....actors.messages.delete_records import DeletedPartition, DeletePartition, DeleteRecords, RecordsDeleted
+from ....actors.messages.envelope import Partition
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ..messages.delete_records import (
     DeleteRecordsPartitionResult,

@@ -7,18 +7,9 @@ from __future__ import annotations
 from collections import Counter
 
 from ....actors.errors import ErrorCode
-from ....actors.messages import (
-    EARLIEST,
-    LATEST,
-    NEWEST,
-    EpochEndsFound,
-    EpochQuery,
-    FindEpochEnds,
-    FindOffsets,
-    OffsetQuery,
-    OffsetsFound,
-    Partition,
-)
+from ....actors.messages.consume import EARLIEST, LATEST, NEWEST, FindOffsets, OffsetQuery, OffsetsFound
+from ....actors.messages.envelope import Partition
+from ....actors.messages.epoch_ends import EpochEndsFound, EpochQuery, FindEpochEnds
 from ..messages.list_offsets import (
     ListOffsetsPartition,
     ListOffsetsPartitionResponse,

@@ -10,7 +10,8 @@ from __future__ import annotations
 from ....actors.broker.refused_batches import RefusedBatches
 from ....actors.errors import ErrorCode
 from ....actors.kernel import Millis, Payload
-from ....actors.messages import Partition, Produce, ProduceBatch, Produced, ProducedBatch, TopicId
+from ....actors.messages.envelope import Partition, TopicId
+from ....actors.messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ....storage.disk.interface import Buffer
 from ....storage.records.batch import HEADER_SIZE, ZSTD, parse_header

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ....actors.errors import ErrorCode
-from ....actors.messages import GiveProducerId, ProducerIdGiven
+from ....actors.messages.produce import GiveProducerId, ProducerIdGiven
 from ..messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from ..request_context import BROKER, RequestContext
 

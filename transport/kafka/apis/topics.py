@@ -8,8 +8,8 @@ from functools import partial
 from ....actors.clients.commands import AlterCluster, ClientCommand, DropTopic, Failure, Why
 from ....actors.controller.configs import topic_entries
 from ....actors.errors import ErrorCode
-from ....actors.messages import TopicId
 from ....actors.messages.admin import AdminDone, CreateTopic, DeleteTopics
+from ....actors.messages.envelope import TopicId
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ..messages.create_topics import (
     CreatableTopic,

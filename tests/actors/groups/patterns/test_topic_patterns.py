@@ -10,7 +10,7 @@ import pytest
 from barnabas.actors.groups.patterns.automaton import MAX_STATES
 from barnabas.actors.groups.patterns.matching import MAX_PATTERN, SPARE_RESULTS, PatternMatcher, pattern_problem
 from barnabas.actors.groups.patterns.syntax import MAX_NESTING, MAX_REPEAT
-from barnabas.actors.messages import TopicId, TopicName
+from barnabas.actors.messages.envelope import TopicId, TopicName
 from barnabas.actors.messages.groups import AT_LEADER
 from support.group_scene import PENS, Scene, settle
 from support.limits import at_limit
