@@ -9,12 +9,15 @@ import re
 
 import pytest
 
-from barnabas.actors import messages as actor
 from barnabas.actors.broker import delete_records as deletions
 from barnabas.actors.broker import produce_purgatory, reads, writes
 from barnabas.actors.broker.served_partitions import ServedPartitions
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.messages.delete_records import DeletedPartition
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition, FoundOffset, OffsetsFound
+from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.epoch_ends import EpochEndsFound, FoundEpochEnd
+from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.bench.kafka_connection import BY_NAME
 from barnabas.transport.kafka.messages import delete_records, fetch, list_offsets
 from barnabas.transport.kafka.messages import offset_for_leader_epoch as epochs
@@ -22,7 +25,7 @@ from barnabas.transport.kafka.metadata_view import uuid_of
 from support.kafka_client import batch, produce_request
 from support.kafka_stand_in import TOPIC, StandIn, opened
 
-PARTITION = actor.Partition(TOPIC, 0)
+PARTITION = Partition(TOPIC, 0)
 EPOCH_ERRORS = {"FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH"}  # only for requests that have a leader epoch
 KNOWN_TO_ALL = {"UNKNOWN_TOPIC_OR_PARTITION", "NOT_LEADER_OR_FOLLOWER"}
 KNOWN_FROM = {  # API -> first version -> errors with which Kafka's brokers answer
@@ -48,37 +51,37 @@ EXCHANGES = {  # API -> the broker's errors, a request, the broker's answer and 
     "Produce": (
         named_in(writes, produce_purgatory),
         produce_request("t", batch(b"x")),
-        actor.Produced,
-        actor.ProducedBatch,
+        Produced,
+        ProducedBatch,
     ),
     "Fetch": (
         named_in(reads) - {"OFFSET_NOT_AVAILABLE"},
         fetch.FetchRequest(topics=[fetch.FetchTopic("t", uuid_of(TOPIC), [fetch.FetchPartition()])]),
-        actor.Consumed,
-        actor.ConsumedPartition,
+        Consumed,
+        ConsumedPartition,
     ),
     "ListOffsets": (
         named_in(reads) - {"OFFSET_OUT_OF_RANGE"},
         list_offsets.ListOffsetsRequest(
             topics=[list_offsets.ListOffsetsTopic("t", [list_offsets.ListOffsetsPartition()])]
         ),
-        actor.OffsetsFound,
-        actor.FoundOffset,
+        OffsetsFound,
+        FoundOffset,
     ),
     "OffsetForLeaderEpoch": (
         named_in(),
         epochs.OffsetForLeaderEpochRequest(
             topics=[epochs.OffsetForLeaderTopic("t", [epochs.OffsetForLeaderPartition()])]
         ),
-        actor.EpochEndsFound,
-        actor.FoundEpochEnd,
+        EpochEndsFound,
+        FoundEpochEnd,
     ),
     "DeleteRecords": (
         named_in(deletions),
         delete_records.DeleteRecordsRequest(
             [delete_records.DeleteRecordsTopic("t", [delete_records.DeleteRecordsPartition()])]
         ),
-        actor.RecordsDeleted,
+        RecordsDeleted,
         DeletedPartition,
     ),
 }

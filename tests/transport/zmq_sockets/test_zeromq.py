@@ -203,12 +203,15 @@ def test_what_is_no_message_is_counted_and_dropped(frames: list[bytes]) -> None:
 @pytest.mark.undecodable
 def test_the_first_undecodable_message_of_each_route_is_reported() -> None:
     logged: list[str] = []
-    with start(bind=ANY_PORT, log=logged.append) as server:
-        for name in (b"BrokerHeartbeax", b"BrokerHeartbea\n"):
-            with raw(zmq.DEALER, server.endpoint) as peer:
-                for frame in (GOOD.replace(b"BrokerHeartbeat", name), b"more", GOOD):
-                    peer.send(frame)
-                assert server.box.hear()[1] == beat(1)
+    with (
+        start(bind=ANY_PORT, log=logged.append) as server,
+        raw(zmq.DEALER, server.endpoint) as first,
+        raw(zmq.DEALER, server.endpoint) as second,
+    ):
+        for peer, name in ((first, b"BrokerHeartbeax"), (second, b"BrokerHeartbea\n")):
+            for frame in (GOOD.replace(b"BrokerHeartbeat", name), b"more", GOOD):
+                peer.send(frame)
+            assert server.box.hear()[1] == beat(1)
     assert len(logged) == 2 and "BrokerHeartbeax" in logged[0] and "\n" not in logged[1]
     assert Path(os.environ[UNDECODABLE_FILE]).read_text().splitlines() == logged
 
