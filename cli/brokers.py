@@ -16,6 +16,7 @@ from .common.arguments import (
     seconds,
 )
 from .common.configs import add_all, add_changes, given, show
+from .common.majority import broker_state, lost_since, warn_if_lost
 from .common.reassignment_progress import await_moves
 
 if TYPE_CHECKING:
@@ -125,6 +126,7 @@ def run_list(arguments: argparse.Namespace) -> int:
 
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=arguments.timeout)
+    lost = warn_if_lost(description)
     parts = [part for topic in description.topics for part in topic.partitions]
     rows = [
         {
@@ -134,12 +136,12 @@ def run_list(arguments: argparse.Namespace) -> int:
             "rack": broker.rack or None,
             "replicas": sum(broker.broker in part.replicas for part in parts),
             "in_sync": sum(broker.broker in part.isr for part in parts),
-            "leads": sum(broker.broker == part.leader for part in parts),
+            "leads": 0 if lost else sum(broker.broker == part.leader for part in parts),
         }
         for broker in description.brokers
     ]
     if arguments.json:
-        as_json(rows)
+        as_json([{**row, "no_majority_since": lost_since(description)} for row in rows])
         return 0
     table(
         ("BROKER", "ADDRESS", "STATE", "RACK", "REPLICAS", "IN SYNC", "LEADS"),
@@ -149,7 +151,7 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def _state(broker: "BrokerDescription", description: "Described") -> str:
-    state = "fenced" if broker.fenced else "stopping" if broker.stopping else "serving"
+    state = broker_state(broker, description)
     if not broker.draining:
         return state
     return f"{state}, {'draining' if _kept(description, broker.broker) else 'drained'}"

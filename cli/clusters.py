@@ -12,9 +12,9 @@ from ..cluster.config.shipped import CONFIGS
 from .common.arguments import DATA, Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, running
 from .common.cluster_options import add_cluster_options, named_config, with_options
 from .common.ending_signals import interrupt_on_ending_signals
+from .common.majority import broker_state, lost_since, warn_if_lost
 
 if TYPE_CHECKING:
-    from ..actors.messages.describe_cluster import BrokerDescription
     from ..client import Admin
     from ..cluster.config.settings import ClusterConfig
     from ..cluster.directory.layout import FormattedCluster
@@ -80,6 +80,7 @@ def register(commands: Commands) -> None:
             barnabas cluster describe
             barnabas cluster describe --bootstrap 127.0.0.1:23741 --json
         """,
+        notes="The exit code is 1 if the cluster has no majority of its controllers.",
     )
     add_cluster(describe)
     add_json(describe)
@@ -343,7 +344,8 @@ def run_describe(arguments: argparse.Namespace) -> int:
 
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=10.0)
-        full = _full(admin, [broker.broker for broker in description.brokers if not broker.fenced])
+        lost = warn_if_lost(description)
+        full = _full(admin, [broker.broker for broker in description.brokers if not broker.fenced and not lost])
     name = None if elsewhere(arguments) else running(arguments).config.cluster.name  # brokers do not tell it
     if arguments.json:
         as_json(
@@ -363,18 +365,21 @@ def run_describe(arguments: argparse.Namespace) -> int:
                         "fenced": broker.fenced,
                         "stopping": broker.stopping,
                         "disk_full": broker.broker in full,
+                        "state": broker_state(broker, description),
                     }
                     for broker in description.brokers
                 ],
                 "topics": sorted(topic.name for topic in description.topics),
+                "no_majority_since": lost_since(description),
             }
         )
-        return 0
-    leads = [partition.leader for topic in description.topics for partition in topic.partitions]
+        return int(lost)
+    leads = [partition.leader for topic in description.topics for partition in topic.partitions if not lost]
+    controller = "no active controller" if lost else f"controller {description.controller}"
     topics = len(description.topics)
     print(
         f"cluster {description.cluster_id}{f' ({name})' if name else ''}: "
-        f"controller {description.controller} in epoch {description.controller_epoch}, "
+        f"{controller} in epoch {description.controller_epoch}, "
         f"{topics} {'topic' if topics == 1 else 'topics'}, metadata offset {description.offset}"
     )
     table(
@@ -384,14 +389,14 @@ def run_describe(arguments: argparse.Namespace) -> int:
                 broker.broker,
                 broker.endpoint.removeprefix("tcp://"),
                 ",".join(broker.listeners.values()) or "-",
-                _standing(broker, full),
+                "disk full" if broker.broker in full else broker_state(broker, description),
                 leads.count(broker.broker),
                 broker.rack or "-",
             )
             for broker in description.brokers
         ],
     )
-    return 0
+    return int(lost)
 
 
 def _full(admin: "Admin", brokers: list[int]) -> set[int]:
@@ -410,9 +415,3 @@ def _full(admin: "Admin", brokers: list[int]) -> set[int]:
         except BarnabasError:
             continue
     return full
-
-
-def _standing(broker: "BrokerDescription", full: set[int]) -> str:
-    if broker.broker in full:
-        return "disk full"
-    return "fenced" if broker.fenced else "stopping" if broker.stopping else "serving"

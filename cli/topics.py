@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from . import topic_changes
 from .common.arguments import Commands, add_cluster, add_json, admin_of, positive, seconds
 from .common.configs import given
+from .common.majority import lost_since, warn_if_lost
 
 if TYPE_CHECKING:
     from ..actors.messages.describe_cluster import TopicDescription
@@ -98,8 +99,11 @@ def run_describe(arguments: argparse.Namespace) -> int:
 
     with admin_of(arguments) as admin:
         descriptions = admin.describe_topics(arguments.topics or None, timeout=arguments.timeout)
+        cluster = admin.describe_cluster(timeout=arguments.timeout)
+    if warn_if_lost(cluster):
+        descriptions = [_without_leaders(description) for description in descriptions]
     if arguments.json:
-        as_json([_plain(description) for description in descriptions])
+        as_json([{**_plain(description), "no_majority_since": lost_since(cluster)} for description in descriptions])
         return 0
     for description in descriptions:
         _show(description)
@@ -111,6 +115,12 @@ def run_delete(arguments: argparse.Namespace) -> int:
         admin.delete_topic(arguments.topic, timeout=arguments.timeout)
     print(f"deleted topic {arguments.topic}")
     return 0
+
+
+def _without_leaders(description: "TopicDescription") -> "TopicDescription":
+    from msgspec.structs import replace
+
+    return replace(description, partitions=[replace(partition, leader=-1) for partition in description.partitions])
 
 
 def _plain(description: "TopicDescription") -> dict[str, object]:

@@ -124,6 +124,8 @@ CAUSES = {
     "LogCompacted": "enough new records had been written",
     "LogDamaged": "orders-0/00000000000000000000.log, byte 8192: a checksum does not match",
     "LogQuarantined": "orders-0/00000000000000000000.log, byte 8192: a checksum does not match",
+    "MajorityLost": "it has heard no active controller for 6 s",
+    "MajorityRestored": "it hears an active controller",
     "MemberGone": "consumer-2 lost its connection",
     "LogStartMoved": "a client asked for it",
     "MemberJoined": "it asked to join",

@@ -72,6 +72,7 @@ from .delete_records import DeletionTimer, RecordDeletion
 from .disk_space import DiskSpace
 from .isr_maintenance import IsrMaintenance
 from .lifecycle import BrokerLifecycle, HeartbeatTimer, RegisterTimer
+from .majority_watch import MajorityWatch
 from .metrics import Metrics
 from .offline_replicas import OfflineReplicas
 from .pending_roles import PendingRoles, RolesTimer
@@ -195,6 +196,7 @@ class Broker(Actor):
             config.small_answer_bytes,
             self._failed,
         )
+        self.majority_watch = MajorityWatch(config.id, config.lease_ms)
         self.queries = BrokerQueries(
             config.id,
             config.cluster_id,
@@ -293,10 +295,12 @@ class Broker(Actor):
     def _dispatch(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
             case HeartbeatReply():
+                self.majority_watch.heard(ctx)
                 self.lifecycle.on_reply(message, ctx, self.metadata.epoch)
                 self.coordinator_logs.leased(self.lifecycle.lease_until, ctx)
                 self.controlled_shutdown.maybe_finish(ctx)
             case MetadataUpdate():
+                self.majority_watch.heard(ctx)
                 self._adopt(self.metadata.on_update(message, ctx), ctx)
                 self.lifecycle.on_active_controller(self.metadata.active, ctx)
             case Produce() | Consume() | FindOffsets() | FindEpochEnds():
@@ -324,9 +328,9 @@ class Broker(Actor):
                 self.cleaner.client_served()
                 self.coordinator_logs.append(sender, message, ctx)
             case FetchLeadership() | Describe() | DescribeConfigs() | ListReassignments() | DescribeLogs():
-                self.queries.answer(sender, message, self._serving, ctx)
+                self.queries.answer(sender, message, self._serving, self.majority_watch.lost_at, ctx)
             case Measure():
-                ctx.send(sender, self.metrics.answer(message, self.image, ctx))
+                ctx.send(sender, self.metrics.answer(message, self.image, self.majority_watch.lost_at, ctx))
             case FindCoordinator():
                 if self._serving:
                     self.coordinator_lookup.find(sender, message, ctx)
@@ -690,6 +694,7 @@ class Broker(Actor):
             self.retention.tick(ctx)
             self.offline_replicas.tick(ctx)
         self.disk_space.tick(ctx)
+        self.majority_watch.tick(ctx)
 
 
 def _synced(replica: Replica, generation: Generation) -> tuple[bool, bool]:

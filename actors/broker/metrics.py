@@ -35,7 +35,7 @@ class Metrics:
         # By partition: the last values, and the moment at which they changed.
         self._seen: dict[Partition, tuple[_Ends, int]] = {}
 
-    def answer(self, request: Measure, image: MetadataImage, ctx: Context) -> Measured:
+    def answer(self, request: Measure, image: MetadataImage, majority_lost_at: int, ctx: Context) -> Measured:
         """Return the replicas that have changed since the client's last request."""
         if request.partitions is None:
             self._look()
@@ -57,6 +57,7 @@ class Metrics:
             open=len(self._replicas),
             disk_free=ctx.disk.free(),
             replicas=[_measure(self._replicas[partition]) for partition in told],
+            majority_lost_at=majority_lost_at,
         )
 
     def _look(self) -> None:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from msgspec.structs import replace
+
 from ..controller.admin_dispatch import answer_admin_query
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message
@@ -49,9 +51,12 @@ class BrokerQueries:
         self._metadata = metadata
         self._replicas = replicas
 
-    def answer(self, sender: Address, query: Query, serving: bool, ctx: Context) -> None:
+    def answer(self, sender: Address, query: Query, serving: bool, majority_lost_at: int, ctx: Context) -> None:
         """Answer a request, or return an error if the broker does not serve yet."""
-        ctx.send(sender, self._known(query, ctx) if serving else _too_early(query))
+        answer = self._known(query, ctx) if serving else _too_early(query)
+        if majority_lost_at >= 0 and isinstance(answer, Described):
+            answer = replace(answer, controller=-1, majority_lost_at=majority_lost_at)
+        ctx.send(sender, answer)
 
     def _known(self, query: Query, ctx: Context) -> Message:
         image = self._metadata.image

@@ -16,6 +16,9 @@ reads its own changes.
 
 Another client may have created a topic a moment ago. So if a broker does not know a topic, the client asks the active
 controller too. If that one is silent, the broker's answer counts.
+
+A broker that reaches no majority of the controllers may be the only one that is cut off. So the client then asks all
+other brokers, and prefers the answer of one that has a majority.
 """
 
 from __future__ import annotations
@@ -67,7 +70,7 @@ from .offset_queries import OffsetQueries
 # How long to wait for an answer before asking again: the controller answers a creation after its commit.
 ANSWER_MS = 2_000
 AGAIN_MS = 100  # between two checks of a topic that has no leaders yet
-CONFIRM_MS = 1_000  # how long to wait for the controller to confirm that a topic does not exist
+CONFIRM_MS = 1_000  # how long other nodes may take to correct a broker that lacks a topic or a majority
 
 _Answer = Described | ConfigsDescribed | ReassignmentsListed | LogsDescribed
 
@@ -138,6 +141,7 @@ class _Asked:
         "command",
         "deadline",
         "done",
+        "majority_lost_at",
         "next_controller",
         "sent",
         "unconfirmed",
@@ -154,7 +158,8 @@ class _Asked:
         self.done: AdminDone | None = None  # the controller's answer, kept until the topic has leaders
         self.awaited_node: Address | None = None  # the node that was asked last and has not answered
         self.next_controller: Address | None = None  # the controller to ask next, if an answer named one
-        self.unconfirmed: _Answer | None = None  # a broker's answer that lacks a topic, while the controller is asked
+        self.unconfirmed: _Answer | None = None  # a broker's answer that is in doubt, while other nodes are asked
+        self.majority_lost_at = -1  # from the last description, also from a broker that does not serve yet
 
 
 class AdminActor(Actor):
@@ -249,11 +254,11 @@ class AdminActor(Actor):
 
     def _ask(self, request_id: int, ctx: Context) -> None:
         asked = self._pending[request_id]
-        if asked.unconfirmed is not None:  # the controller is silent or dead
+        if asked.unconfirmed is not None:  # no other node has answered
             self._deliver(asked.unconfirmed, ctx)
             return
         if ctx.now >= asked.deadline:
-            self._fail(request_id, self._too_late(asked), ctx)
+            self._fail(request_id, self._too_late(asked, ctx), ctx)
             return
         if asked.changed_topic is not None:
             self.leadership.refresh(ctx)
@@ -318,9 +323,11 @@ class AdminActor(Actor):
         asked = self._pending.get(answer.id)
         if asked is None or not isinstance(asked.command, DescribeCluster | QueryBroker):
             return
+        if isinstance(answer, Described) and asked.unconfirmed is None:
+            asked.majority_lost_at = answer.majority_lost_at
         if asked.unconfirmed is not None:
-            if sender == asked.awaited_node:
-                self._deliver(max(asked.unconfirmed, answer, key=attrgetter("offset")), ctx)
+            if sender == asked.awaited_node or (asked.majority_lost_at >= 0 and _has_majority(answer)):
+                self._deliver(max(answer, asked.unconfirmed, key=attrgetter("offset")), ctx)
         elif not isinstance(answer, LogsDescribed) and answer.offset < max(
             self.leadership.offset, self._newest_metadata_offset
         ):
@@ -328,6 +335,11 @@ class AdminActor(Actor):
             self._again(answer.id, AGAIN_MS, ctx)
         elif answer.error is not ErrorCode.NONE:
             return
+        elif isinstance(answer, Described) and answer.majority_lost_at >= 0:
+            asked.unconfirmed, asked.awaited_node = answer, None
+            for broker in answer.brokers:
+                ctx.send(address(broker.endpoint, "broker"), _request_for(asked.command, answer.id))
+            self._again(answer.id, CONFIRM_MS, ctx)
         elif not _lacks_topic(asked.command, answer):
             self._deliver(answer, ctx)
         elif (controller := self.leadership.any_controller(0)) is not None:
@@ -425,7 +437,9 @@ class AdminActor(Actor):
         self._over(request_id, ctx)
         self._callbacks.failed(token, failure)
 
-    def _too_late(self, asked: _Asked) -> Failure:
+    def _too_late(self, asked: _Asked, ctx: Context) -> Failure:
+        if asked.majority_lost_at >= 0:
+            return Failure(Why.TIMED_OUT, no_majority(f"for {max(0, ctx.wall - asked.majority_lost_at) // 1000} s"))
         if not self.leadership.answered:
             return self.leadership.unreachable()
         command = asked.command
@@ -436,6 +450,18 @@ class AdminActor(Actor):
             return Failure(Why.TIMED_OUT, sentence)
         sentence = f"no controller answered in time, so {_of(command)} may have changed or not: check it first"
         return Failure(Why.UNKNOWN_OUTCOME, sentence)
+
+
+def no_majority(when: str) -> str:
+    """Return the sentence for a cluster without a majority. `when` says since when."""
+    return (
+        f"the cluster has had no majority of its controllers {when}, so no partition is served: start the "
+        "controllers that are down, or repair the network between the nodes"
+    )
+
+
+def _has_majority(answer: _Answer) -> bool:
+    return isinstance(answer, Described) and answer.error is ErrorCode.NONE and answer.majority_lost_at < 0
 
 
 def _request_for(command: DescribeCluster | QueryBroker, request_id: int) -> Message:

@@ -152,6 +152,27 @@ class DiskHasRoom(Event, frozen=True):
         return f"b{self.broker} accepts writes again"
 
 
+class MajorityLost(Event, frozen=True):
+    """A broker reaches no majority of the controllers: too many of them are down, or the broker is cut off. It serves
+    no partition. `since` is the time of the last message of an active controller, in milliseconds since 1970.
+    """
+
+    broker: int
+    since: int
+
+    def sentence(self) -> str:
+        return f"b{self.broker} reaches no majority of the controllers"
+
+
+class MajorityRestored(Event, frozen=True):
+    """A broker that had lost the majority of the controllers reaches it again."""
+
+    broker: int
+
+    def sentence(self) -> str:
+        return f"b{self.broker} reaches a majority of the controllers again"
+
+
 class DirectoryNotRemoved(Event, frozen=True):
     """A broker could not remove the directory of a deleted partition. It tries again at each start."""
 

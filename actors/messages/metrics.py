@@ -63,3 +63,4 @@ class Measured(Message, frozen=True):
     open: int  # the number of open replicas
     disk_free: int  # free bytes, without the reserve for metadata
     replicas: list[ReplicaMeasure] = []
+    majority_lost_at: int = -1  # as in `Described`

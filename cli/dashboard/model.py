@@ -226,6 +226,13 @@ class ClusterModel:
         return self.now - self.answered_at if self.now - self.answered_at > SILENT_MS else 0
 
     @property
+    def no_majority_ms(self) -> int:
+        """How long the cluster has had no majority of its controllers, if every broker that answers says so. Else 0."""
+        silent = (DEAD, "paused", "gone", "silent")
+        reports = [node.measured for node in self.nodes.values() if node.measured and node.state not in silent]
+        return min((0 if one.majority_lost_at < 0 else one.wall - one.majority_lost_at for one in reports), default=0)
+
+    @property
     def stopped(self) -> bool:
         """Whether all nodes are on this machine and none of them runs."""
         return bool(self.nodes) and all(node.state == DEAD for node in self.nodes.values())
@@ -307,7 +314,9 @@ class ClusterModel:
                 self.version += 1
 
     def _controlled(self, controller: int, epoch: int) -> None:
-        if epoch > self.controller_epoch or (epoch == self.controller_epoch and controller != self.controller):
+        if epoch > self.controller_epoch or (
+            epoch == self.controller_epoch and controller not in (self.controller, -1)
+        ):
             self.controller, self.controller_epoch = controller, epoch
             self.version += 1
 
@@ -404,8 +413,10 @@ class ClusterModel:
         if silent and "broker" in node.seat.actors:
             return "silent"
         if "broker" not in node.seat.actors:
-            return "active" if node.seat.id == self.controller else "standing by"
+            return "active" if node.seat.id == self.controller and not self.no_majority_ms else "standing by"
         broker, measured = self.brokers.get(node.seat.id), node.measured
+        if measured is not None and measured.majority_lost_at >= 0:
+            return "no majority"
         if measured is not None and measured.state != "running":
             return measured.state
         if broker is None:

@@ -91,7 +91,7 @@ def node_columns(room: ClusterModel) -> list[Column[NodeView]]:
         return word, STATE_STYLES.get(word, "dim")
 
     def name(node: NodeView) -> str:
-        return f"{node.seat.id} {'*' if node.seat.id == room.controller else ' '}"
+        return f"{node.seat.id} {'*' if node.seat.id == room.controller and not room.no_majority_ms else ' '}"
 
     def pid(node: NodeView) -> str:
         return "-" if node.figure is None or not node.figure.pid or node.state == "dead" else str(node.figure.pid)

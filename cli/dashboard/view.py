@@ -40,6 +40,7 @@ BAD_NEWS = (
     "LogDamaged",
     "LogQuarantined",
     "ControllerResigned",
+    "MajorityLost",
     "BadRecords",
     "Truncated",
     "WorkloadAnomalies",
@@ -122,6 +123,9 @@ def _head(room: ClusterModel, looking: ViewState, width: int, clock: str) -> Lin
         return ((told.ljust(width), "banner"),)
     if room.silent_ms and room.description is not None:
         told = f" No node has answered for {span(room.silent_ms)}: this is the last known state. "
+        return ((told.ljust(width), "banner"),)
+    if lost_ms := room.no_majority_ms:
+        told = f" No majority of the controllers for {span(lost_ms)}: no partition is served. "
         return ((told.ljust(width), "banner"),)
     alive = sum(node.state in (*HEALTHY, "stopping") for node in room.nodes.values())
     parts: list[tuple[str, str]] = [("Barnabas", "title"), (f" {room.cluster_id}", "dim")]

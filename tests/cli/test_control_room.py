@@ -104,6 +104,16 @@ def test_a_broker_that_the_picture_says_is_fenced_is_fenced_and_one_that_died_is
     assert made.nodes[3].state == "serving"
 
 
+def test_a_lost_majority_is_shown_when_all_brokers_that_answer_report_it() -> None:
+    report = counted(3, at=4_000)
+    made = room(report._replace(measured=msgspec.structs.replace(report.measured, wall=9_000, majority_lost_at=2_000)))
+    assert made.nodes[3].state == "no majority" and "No majority" not in lines(made)[0]
+    made.tick(4_000)
+    assert "No majority of the controllers for 7.0 s" in lines(made)[0]
+    made.apply(counted(3, at=4_100))
+    assert "controller 1 in epoch 7" in lines(made)[0]
+
+
 def test_a_broker_that_does_not_answer_for_a_while_is_silent() -> None:
     made = room()
     made.apply(counted(1, at=4_000))

@@ -1,4 +1,4 @@
-"""Commands and clients tell the truth about a full disk, and about nodes on other machines."""
+"""Commands and clients tell the truth about a full disk, a lost majority, and about nodes on other machines."""
 
 import json
 
@@ -44,3 +44,22 @@ def test_a_full_disk_is_shown_while_it_lasts(printed):
         assert waiting.result(60).offset == 1
         assert eventually(lambda: "room on its disk again" in printed("events", *data), 120)
         assert "disk full" not in printed("ps", *data) + printed("cluster", "describe", *data)
+
+
+def test_commands_tell_that_the_majority_is_lost(monkeypatch, capsys, printed):
+    monkeypatch.setattr("barnabas.actors.clients.admin.CONFIRM_MS", 50)
+    with Cluster(isolation="thread") as cluster:
+        cluster.create_topic("t")
+        active = cluster.controller()
+        cluster.kill(active % 3 + 1), cluster.kill(active)
+        place = ("--bootstrap", cluster.bootstrap)
+        assert eventually(lambda: main(["cluster", "describe", *place]) == 1, 120)
+        assert "no majority of its controllers since 20" in capsys.readouterr().err
+        assert main(["cluster", "describe", "--json", *place]) == 1
+        described = json.loads(capsys.readouterr().out)
+        since = described["no_majority_since"]
+        assert since and described["controller"] == cluster.controller() == -1
+        for broker in json.loads(printed("broker", "list", "--json", *place)):
+            assert (broker["state"] != "serving", broker["leads"], broker["no_majority_since"]) == (True, 0, since)
+        [topic] = json.loads(printed("topic", "describe", "t", "--json", *place))
+        assert ({part["leader"] for part in topic["partitions"]}, topic["no_majority_since"]) == ({-1}, since)
