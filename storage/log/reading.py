@@ -76,13 +76,14 @@ class LogReader:
             return data
         segment = chain.segment_with(offset)
         found = self._read_segment(segment, offset, max_bytes, limit, min_one)
-        if not found and chain.compacted and segment.end < limit:
+        if found is None and chain.compacted and segment.end < limit:
             return self.read(segment.end, max_bytes, limit=limit, min_one=min_one)
-        return found
+        return found or b""
 
     def _read_segment(
         self, segment: Segment, offset: int, max_bytes: int, limit: int, min_one: bool
-    ) -> bytes | memoryview:
+    ) -> bytes | memoryview | None:
+        """Read from one segment. Return None if its batches from `offset` on were all removed."""
         chain = self._chain
         position, expected = self._find(segment, offset)
         want = max(max_bytes, 0) + READ_AHEAD
@@ -118,7 +119,7 @@ class LogReader:
                 window = memoryview(b"")
             expected = header.next_offset
         if first is None:
-            return b""
+            return b"" if position + at < segment.size else None
         self.read_until(segment, expected, position + at)
         return window[first:at]
 

@@ -556,3 +556,12 @@ def test_cleaning_again_and_again_changes_nothing_that_a_reader_ends_with(data: 
         sealed = keeper.log.segments[-1].base if keeper.log.segments else 0
         keys = [record.key for record in found if record.offset < min(keeper.cleaned, sealed)]
         assert len(keys) == len(set(keys)), "a key is there twice, where all was cleaned"
+
+
+def test_a_read_does_not_skip_a_batch_that_is_too_large_for_it():
+    keeper = Keeper()
+    keeper.write(("large", "v" * 850))
+    for number in range(5):
+        keeper.write((f"small{number}", "v"))
+    assert len(keeper.log.segments) > 1
+    assert keeper.log.read(0, 100, limit=keeper.log.end, min_one=False) == b""
