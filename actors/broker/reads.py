@@ -4,6 +4,10 @@ A leader with a valid lease returns only committed records, which are below the 
 leader does not know at first which records are committed. Until its high watermark reaches the start of its own epoch,
 it answers OFFSET_NOT_AVAILABLE; otherwise the reported high watermark could go back later (KIP-207).
 
+Compaction keeps some batches without records, for replicas and producers. Several Kafka clients stop or loop when an
+answer begins or ends with such a batch. So consumers get one only if it is the last committed batch, and nothing else
+would take them to the high watermark.
+
 A read without new records is delayed until records are committed, or its time is over. When one message commits records
 in many partitions, a consumer gets them in one answer (`flush_replies`).
 
@@ -20,6 +24,7 @@ import msgspec
 
 from ...storage.log.log import Log, OffsetNotInLog
 from ...storage.log.stored_records import StoredRecords
+from ...storage.records.batch import HEADER_SIZE, iter_headers
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Payload, Timer
 from ..messages.consume import (
@@ -180,7 +185,9 @@ class Reads:
             if wanted.offset < replica.log.start or wanted.offset > replica.log.end:
                 raise OffsetNotInLog
             if wanted.offset < limit and (size > 0 or first):
-                if at_once is None:
+                if replica.log.compacted:
+                    records = _read_compacted(replica.log, wanted.offset, size, at_once, limit, first=first)
+                elif at_once is None:
                     records = Payload(replica.log.read(wanted.offset, max(size, 1), limit=limit, min_one=first))
                 else:
                     records = _read_partly(replica.log, wanted.offset, size, min(size, at_once), limit, first=first)
@@ -276,3 +283,22 @@ def _read_partly(log: Log, offset: int, size: int, at_once: int, limit: int, *, 
         if stored is not None:
             return stored
     return Payload(data)
+
+
+def _read_compacted(
+    log: Log, offset: int, size: int, at_once: int | None, limit: int, *, first: bool
+) -> Payload | StoredRecords:
+    """Like `_read_partly`, but leave out the batches without records. They can only be left out of bytes in memory, so
+    the answer ends after `at_once` bytes, unless its first batch is larger.
+    """
+    room = size if at_once is None else min(size, at_once)
+    while True:
+        data = memoryview(log.read(offset, max(room, HEADER_SIZE), limit=limit, min_one=first and at_once is None))
+        if not data:
+            return (log.locate(offset, 1, limit=limit) if first else None) or Payload(b"")
+        batches = [data[at : at + header.size] for at, header in iter_headers(data) if header.count]
+        if batches:
+            return Payload(data if sum(map(len, batches)) == len(data) else b"".join(batches))
+        if log.read_to >= limit:
+            return Payload(data[-HEADER_SIZE:])
+        offset = log.read_to

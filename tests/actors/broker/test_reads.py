@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
 from barnabas.actors.broker import reads
@@ -24,6 +26,9 @@ from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.partial_reads import CheckRecords, ConsumePartly, PartlyConsumed
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import CorruptLog
+from barnabas.storage.records.batch import decode_batch, encode_batch, iter_headers, parse_header, rebuild
+from support import compaction
+from support.compaction import Keeper
 from support.limits import at_limit
 from support.logs import P0, WALL_MS, batch, grow, state, values
 from support.serving import ASKER, Serving
@@ -339,3 +344,51 @@ def test_one_read_more_than_may_wait_is_answered_at_once() -> None:
     assert [answer.id for answer in bench.ctx.drain(Consumed)] == [reads.MAX_PARKED]
     bench.commit("a")
     assert len(bench.ctx.drain(Consumed)) == reads.MAX_PARKED
+
+
+# --- Compacted logs ---
+
+
+def answers_to_the_end(log, max_bytes, read_bytes):
+    """Read a log as a consumer does. Return the batches of each answer, as headers with their records' offsets."""
+    bench = Bench()
+    bench.replica.log, bench.replica.hw = log, log.end
+    answers, offset = [], 0
+    while offset < log.end:
+        wanted = (1, 0, 1, max_bytes, [ConsumePartition(P0, 0, offset, max_bytes)])
+        request = Consume(*wanted) if read_bytes is None else ConsumePartly(*wanted, read_bytes)
+        bench.reads.consume(ASKER, request, bench.ctx)
+        part = bench.answer()
+        data = bytes(part.stored.read(1 << 20) if isinstance(part, PartlyConsumed) else part.records.data)
+        batches = [(header, decode_batch(data[at : at + header.size])) for at, header in iter_headers(data)]
+        answers.append([(header, [record.offset for record in found]) for header, found in batches])
+        offset = batches[-1][0].next_offset
+    return answers
+
+
+@pytest.mark.parametrize("read_bytes", [None, 0, 150, 1 << 20])
+@pytest.mark.parametrize("max_bytes", [1, 200, 1 << 20])
+def test_a_consumer_gets_every_record_of_a_compacted_log_and_no_empty_batch(max_bytes, read_bytes):
+    random, keeper = Random(7), Keeper()
+    for number in range(80):
+        key = f"k{number}" if random.random() < 0.3 else "same"
+        keeper.write((key, "v" * random.choice((1, 400))), pid=random.choice((-1, number)))
+    keeper.clean()
+    assert sum(not header.count for header, _ in compaction.batches(keeper.log)) > 10
+    batches = [batch for answer in answers_to_the_end(keeper.log, max_bytes, read_bytes) for batch in answer]
+    assert all(offsets for _, offsets in batches)
+    read = [offset for _, offsets in batches for offset in offsets]
+    assert read == [record.offset for record in compaction.records(keeper.log)]
+
+
+def test_an_empty_batch_takes_a_consumer_to_the_end_if_the_last_records_were_removed():
+    keeper = Keeper()
+    keeper.write(("stays", "1"))
+    for offset in (1, 2):
+        header = parse_header(encode_batch(compaction.pairs(("a", None)), base_offset=offset, leader_epoch=0))
+        keeper.log.append_replica(rebuild(header, b"", 0))
+    answers = answers_to_the_end(keeper.log, 1 << 20, 1 << 20)
+    assert [[(header.base_offset, offsets) for header, offsets in answer] for answer in answers] == [
+        [(0, [0])],
+        [(2, [])],
+    ]
