@@ -140,7 +140,9 @@ class FollowerFetches:
         verdict = leading.check(wanted)
         if verdict is None:
             chain, records = log.chain, None
-            if chain.end > wanted.offset and left > 0:
+            if wanted.offset == chain.start and leading.cannot_compare(wanted):
+                pass  # the follower gets only the log start, and deletes its records first
+            elif chain.end > wanted.offset and left > 0:
                 records = Payload(log.read(wanted.offset, left, limit=chain.end))
             elif wanted.hw >= replica.hw:
                 return None

@@ -41,7 +41,7 @@ class FollowerProgress(msgspec.Struct):
     # before its flush is done, so under steady writes its durable end may never reach `last_end`.
     goal_end: int = -1
     goal_at: Millis = Millis(0)
-    unchecked: int = -1  # it had records below this offset that the leader had deleted, and so could not compare
+    leader_start: int = -1  # the start of the leader's log at the follower's first valid fetch
 
 
 class Divergence(msgspec.Struct, frozen=True):
@@ -84,6 +84,15 @@ class LeaderRole:
             return Divergence(log.last_epoch, log.end)
         return None
 
+    def cannot_compare(self, wanted: FetchPartition) -> bool:
+        """Whether `check` had nothing to compare the follower's records with: the follower's log ends at the start of
+        this one, in an epoch that this log has deleted.
+        """
+        chain = self.log.chain
+        if not 0 <= wanted.log_start < wanted.offset == chain.start:
+            return False
+        return wanted.last_epoch < chain.epochs.epoch_at(chain.start)
+
     def fetched(self, replica: int, broker_epoch: int, wanted: FetchPartition, now: Millis) -> bool:
         """Record a fetch that `check` has accepted. Return True if the progress has changed. After a restart of the
         follower, its progress starts again.
@@ -94,10 +103,10 @@ class LeaderRole:
             if progress is not None and not lazy and end < progress.durable:
                 # The follower had reported more records as durable than it has now, so its disk has lost some.
                 self.suspects.add(replica)
-            progress = self.followers[replica] = FollowerProgress(broker_epoch=broker_epoch, caught_up_at=Millis(0))
+            progress = self.followers[replica] = FollowerProgress(
+                broker_epoch=broker_epoch, leader_start=self.log.start
+            )
             new = True
-        if 0 <= wanted.log_start < end == self.log.chain.start:
-            progress.unchecked = end
         durable = min(wanted.durable, end)
         moved = (end != progress.end if lazy else durable != progress.durable) or wanted.log_start != progress.start
         progress.end, progress.durable, progress.start = end, durable, wanted.log_start

@@ -16,7 +16,9 @@ The rules for a leader are:
   join. This matters when too few replicas are in sync: the high watermark then does not move, so a follower that has
   failed may have reached it as well.
 - A follower whose log ends at the leader's log start may have records that were never committed: the leader has nothing
-  to compare them with. It joins only when it has deleted them durably.
+  to compare them with. So a follower joins only when its durable log start has reached the one that the leader had at
+  its first fetch. (A later start could run away from it under steady retention.) Until then it gets no records: after a
+  power failure they would hide the unchecked ones from the next leader.
 - There is one proposal at a time, as a compare-and-set on the partition epoch. Committed metadata with a higher
   partition epoch replaces it (KAFKA-12686).
 """
@@ -105,7 +107,7 @@ class PartitionLeaderRole(LeaderRole):
         position = self.counted(replica)
         if position < hw or position < self.start:
             return None
-        if progress.start < progress.unchecked:
+        if max(progress.start, 0) < progress.leader_start:
             return None
         if self._behind_ms(replica, now) > lag_ms:
             return None

@@ -13,7 +13,7 @@ change every script. Values of records are letters: `a/0` is the record `a` of l
     deliver b2, drop b2, duplicate b2     the oldest message on its way to b2 (or `c`, the controller)
     settle                                deliver and sync until nothing is left; prints nothing
     sync b1, tick b1 ms=80, pause b1 ms=80
-    crash b1, power b1, start b1          kill -9, power failure, start
+    crash b1, power b1 [seed=3], start b1   kill -9, power failure (the seed decides what is lost), start
     elect b2 epoch=1 isr=b2,b3 [only=b2]  the controller decides; with `only` the others learn it with `metadata`
     isr b1,b2 [only=b2], metadata b1, deaf b1, mute b1
     corrupt b2 offset=1, lie b2           flip one bit of that record on disk; flushes do nothing from now on
@@ -298,6 +298,8 @@ class Run:
         self.world.crash(words[0], power=False)
 
     def do_power(self, words: list[str], options: dict[str, str]) -> None:
+        if "seed" in options:
+            self.world.machines[words[0]].disk.chance(int(options["seed"]))
         self.world.crash(words[0], power=True)
 
     def do_start(self, words: list[str], options: dict[str, str]) -> None:
