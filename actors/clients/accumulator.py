@@ -15,7 +15,8 @@ from collections import deque
 from collections.abc import Sequence
 from itertools import accumulate
 
-from ...storage.records.batch import NO_COMPRESSION, encode_batch, encode_plain_batch
+from ...storage.records.batch import encode_batch, encode_plain_batch
+from ...storage.records.compression import NO_COMPRESSION
 from ...storage.records.plain import PlainEncoder
 from ..kernel import Millis
 from ..messages.envelope import Partition

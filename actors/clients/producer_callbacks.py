@@ -8,7 +8,7 @@ from typing import Protocol
 import msgspec
 
 from ...storage.limits import MAX_BATCH
-from ...storage.records.batch import NO_COMPRESSION, ZSTD
+from ...storage.records.compression import NO_COMPRESSION, ZSTD
 from ..kernel import Millis
 from .commands import Failure
 

@@ -14,7 +14,7 @@ from ...actors.clients.commands import Flush, SendFrom
 from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.clients.record_columns import RECORD_OVERHEAD, Odd, RecordColumns, RecordHeaders, size_of
-from ...storage.records.batch import COMPRESSIONS
+from ...storage.records.compression import COMPRESSIONS
 from ..arguments import Time, as_bytes, as_pair, as_text, is_collection, milliseconds, wrong_type
 from ..delivery import DeliveryCallbacks, FailedRecord, OnError, SendFuture
 from ..errors import BufferFull, Closed

@@ -47,11 +47,11 @@ from ..records.batch import (
     BatchHeader,
     InvalidBatch,
     check_crc,
-    compress,
     parse_header,
     rebuild,
     varint,
 )
+from ..records.compression import compress
 from ..records.keys import Span, body_of, spans
 from .offset_map import OffsetMap
 

@@ -16,7 +16,8 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 from ..disk.interface import Buffer
-from .batch import HEADER_SIZE, BatchHeader, InvalidBatch, decompress, long_varint
+from .batch import HEADER_SIZE, BatchHeader, InvalidBatch, long_varint
+from .compression import decompress
 
 NAME_BYTES = 14  # among ten million keys, the chance that two have the same digest is 1 in 10^17
 _SHORT = [bytes((1 + length,)) for length in range(NAME_BYTES)]

@@ -10,7 +10,8 @@ import pytest
 
 from barnabas import AsyncAdmin, AsyncConsumer, AsyncProducer, Cluster, Consumer, Producer
 from barnabas.client.errors import UnknownTopic
-from barnabas.storage.records.batch import COMPRESSIONS, iter_headers
+from barnabas.storage.records.batch import iter_headers
+from barnabas.storage.records.compression import COMPRESSIONS
 from support.real_clusters import Home, home
 
 CODECS = ["gzip", "snappy", "lz4", "zstd"]

@@ -4,7 +4,8 @@
 
 from scene import EMPTY, TIMEOUT_MS, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
 
-from barnabas.storage.records.batch import ZSTD, Record, encode_batch
+from barnabas.storage.records.batch import Record, encode_batch
+from barnabas.storage.records.compression import ZSTD
 
 DAY_MS = 86_400_000
 

@@ -22,7 +22,6 @@ from barnabas.storage.log.producer_state import ProducerStates
 from barnabas.storage.log.recovery import RecoverLog
 from barnabas.storage.log.settings import LogSettings
 from barnabas.storage.records.batch import (
-    COMPRESSIONS,
     HEADER_SIZE,
     InvalidBatch,
     Record,
@@ -31,6 +30,7 @@ from barnabas.storage.records.batch import (
     iter_headers,
     parse_header,
 )
+from barnabas.storage.records.compression import COMPRESSIONS
 from barnabas.storage.records.keys import NAME_BYTES, names_of, spans
 from barnabas.storage.verify import verify_log
 from support.compaction import NAME, NOW, SMALL, TOPIC_ID, Keeper, batches, living, pairs, picture, records

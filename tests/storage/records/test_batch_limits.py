@@ -9,19 +9,9 @@ import pytest
 from barnabas.storage.compaction import jobs as compaction_jobs
 from barnabas.storage.compaction.compaction import CompactionStage
 from barnabas.storage.limits import MAX_BATCH, MAX_BATCH_RECORDS
-from barnabas.storage.records import batch
-from barnabas.storage.records.batch import (
-    GZIP,
-    HEADER_SIZE,
-    LZ4,
-    SNAPPY,
-    ZSTD,
-    InvalidBatch,
-    check_incoming,
-    compress,
-    decompress,
-    encode_plain_batch,
-)
+from barnabas.storage.records import compression as codecs
+from barnabas.storage.records.batch import HEADER_SIZE, InvalidBatch, check_incoming, encode_plain_batch
+from barnabas.storage.records.compression import GZIP, LZ4, SNAPPY, ZSTD, compress, decompress
 from support.compaction import Keeper, batches
 from support.limits import at_limit
 
@@ -30,7 +20,7 @@ from support.limits import at_limit
 def test_every_codec_expands_up_to_the_limit_and_no_byte_further(compression, monkeypatch):
     """With a smaller limit, to save time. tests/cluster/test_at_the_limits.py has the real one."""
     limit = 1 << 20
-    monkeypatch.setattr(batch, "MAX_DECOMPRESSED", limit)
+    monkeypatch.setattr(codecs, "MAX_DECOMPRESSED", limit)
     assert decompress(compress(bytes(limit), compression), compression) == bytes(limit)
     for packed in [compress(bytes(size), compression) for size in (limit + 1, 8 * limit)]:
         tracemalloc.start()

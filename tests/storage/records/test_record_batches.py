@@ -12,13 +12,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from barnabas.storage.records.batch import (
-    GZIP,
     HEADER_SIZE,
-    LZ4,
     MAX_SEQUENCE,
-    NO_COMPRESSION,
-    SNAPPY,
-    ZSTD,
     InvalidBatch,
     Record,
     check_incoming,
@@ -28,6 +23,7 @@ from barnabas.storage.records.batch import (
     parse_header,
     patch,
 )
+from barnabas.storage.records.compression import GZIP, LZ4, NO_COMPRESSION, SNAPPY, ZSTD
 
 FIELD = st.none() | st.binary(max_size=200)
 HEADERS = st.lists(st.tuples(st.text(max_size=10), FIELD), max_size=3).map(tuple)

@@ -13,16 +13,8 @@ from barnabas.actors.broker import writes
 from barnabas.actors.errors import ErrorCode
 from barnabas.client.errors import BarnabasError
 from barnabas.cluster.config import parse
-from barnabas.storage.records.batch import (
-    COMPRESSIONS,
-    GZIP,
-    HEADER_SIZE,
-    Record,
-    decode_batch,
-    encode_batch,
-    parse_header,
-    rebuild,
-)
+from barnabas.storage.records.batch import HEADER_SIZE, Record, decode_batch, encode_batch, parse_header, rebuild
+from barnabas.storage.records.compression import COMPRESSIONS, GZIP
 from barnabas.transport.kafka.messages import alter_configs, delete_topics, describe_configs, incremental_alter_configs
 from support.kafka_client import KafkaClient, batch, values
 

@@ -14,7 +14,8 @@ from ....actors.messages.envelope import Partition, TopicId
 from ....actors.messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ....storage.disk.interface import Buffer
-from ....storage.records.batch import HEADER_SIZE, ZSTD, parse_header
+from ....storage.records.batch import HEADER_SIZE, parse_header
+from ....storage.records.compression import ZSTD
 from ..messages.produce import (
     BatchIndexAndErrorMessage,
     LeaderIdAndEpoch,
