@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import islice
 
-from ...storage.records.batch import BatchHeader, long_varint, set_max_timestamp
+from ...storage.records.batch import HEADER_SIZE, BatchHeader, long_varint, set_max_timestamp
+from ...storage.records.compression import LZ4, check_lz4_frame
 from ...storage.records.keys import body_of, spans
 from ...storage.records.scan import scan_records
 from ..errors import ErrorCode
@@ -49,6 +50,8 @@ def validate_batch(
     latest = header.max_timestamp
     largest = rules.max_record_bytes if header.compression else None
     if kafka_client or compacted or largest is not None or allowed.start > 0 or latest not in allowed:
+        if kafka_client and header.compression == LZ4:
+            check_lz4_frame(memoryview(data)[HEADER_SIZE:])
         body = body_of(data, header)
         scan = scan_records(body, header.count)
         earliest, latest = header.base_timestamp + scan.earliest, header.base_timestamp + scan.latest

@@ -12,6 +12,7 @@ from mmap import MAP_PRIVATE, mmap
 
 import cramjam
 
+from ..disk.interface import Buffer
 from ..limits import MAX_DECOMPRESSED
 from .errors import InvalidBatch
 
@@ -19,6 +20,26 @@ NO_COMPRESSION, GZIP, SNAPPY, LZ4, ZSTD = range(5)
 COMPRESSIONS = {"none": NO_COMPRESSION, "gzip": GZIP, "snappy": SNAPPY, "lz4": LZ4, "zstd": ZSTD}
 
 _XERIAL = b"\x82SNAPPY\x00"
+
+
+_LZ4_MAGIC = b"\x04\x22\x4d\x18"
+_LZ4_INDEPENDENT, _LZ4_BLOCK_CHECKSUM, _LZ4_SIZE, _LZ4_CHECKSUM = 0x20, 0x10, 0x08, 0x04
+
+
+def check_lz4_frame(body: Buffer) -> None:
+    """Refuse valid LZ4 that Kafka's Java clients cannot read: anything but one frame of independent blocks. Raises
+    InvalidBatch.
+    """
+    if len(body) < 7 or body[:4] != _LZ4_MAGIC:
+        raise InvalidBatch("malformed", "the records do not begin with an LZ4 frame")
+    flags = body[4]
+    if not flags & _LZ4_INDEPENDENT:
+        raise InvalidBatch("malformed", "the LZ4 frame has linked blocks: Kafka's clients read only independent ones")
+    position, checksum = 15 if flags & _LZ4_SIZE else 7, 4 if flags & _LZ4_BLOCK_CHECKSUM else 0
+    while size := int.from_bytes(body[position : position + 4], "little") & 0x7FFF_FFFF:
+        position += 4 + size + checksum
+    if position + (8 if flags & _LZ4_CHECKSUM else 4) != len(body):
+        raise InvalidBatch("malformed", "the records are not exactly one LZ4 frame")
 
 
 def _independent_blocks(body: bytes) -> object:

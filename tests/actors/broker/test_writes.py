@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+import cramjam
 import pytest
+from msgspec.structs import replace
 
 from barnabas.actors.broker import writes
 from barnabas.actors.broker.writes import AckTimer, Writes
@@ -13,7 +15,8 @@ from barnabas.actors.kernel import Millis, Payload
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from barnabas.storage.disk.memory import MemoryDisk
-from barnabas.storage.records.batch import Record, encode_batch
+from barnabas.storage.records.batch import HEADER_SIZE, Record, encode_batch, parse_header, rebuild
+from barnabas.storage.records.compression import LZ4
 from support.limits import at_limit
 from support.logs import P0, batch, content, flush
 from support.serving import ASKER, Serving
@@ -313,3 +316,29 @@ def test_all_batches_that_may_wait_are_acknowledged() -> None:
     bench.commit()
     errors = Counter(answer.error for told in bench.ctx.drain(Produced) for answer in told.batches)
     assert errors == {ErrorCode.NONE: writes.MAX_PARKED_ACKS}
+
+
+def lz4_frame(body, **options):
+    compressor = cramjam.lz4.Compressor(**{"block_linked": False, "content_checksum": False, **options})
+    compressor.compress(body)
+    return bytes(compressor.finish())
+
+
+@pytest.mark.parametrize(
+    ("pack", "accepted"),
+    [
+        (lz4_frame, True),
+        (lambda body: lz4_frame(body, content_checksum=True), True),
+        (lambda body: lz4_frame(body, block_linked=True), False),
+        (lambda body: lz4_frame(body[:9]) + lz4_frame(body[9:]), False),
+        (lambda body: b"\x50\x2a\x4d\x18\x01\0\0\0x" + lz4_frame(body), False),
+        (lambda body: lz4_frame(body)[:-4], False),
+    ],
+    ids=["plain", "checksum", "linked blocks", "two frames", "skippable frame", "no end mark"],
+)
+def test_lz4_is_accepted_only_as_java_consumers_can_read_it(pack, accepted):
+    bench, plain = Bench(), batch("a" * 200_000)
+    bench.kafka = True
+    header = replace(parse_header(plain), attributes=LZ4)
+    answer = bench.produce(rebuild(header, pack(bytes(plain[HEADER_SIZE:])), 1))
+    assert answer.error is (ErrorCode.NONE if accepted else ErrorCode.INVALID_RECORD)
