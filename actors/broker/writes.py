@@ -2,7 +2,7 @@
 
 The broker checks each batch: its CRC, its size, the producer's sequence, and its records (`batch_validation`). It
 appends the batch, and acknowledges it according to `acks`: 0 never, 1 after the write, all when the high watermark has
-passed the records.
+passed the records. If the leader is the only replica in sync, 1 waits for the high watermark too.
 
 The producer's state changes only after a successful append (KAFKA-6683). A duplicate is acknowledged with
 the offset of the first copy, and not earlier than the first copy.
@@ -40,6 +40,7 @@ MAX_PARKED_ACKS = 100_000
 THROTTLING_QUOTA_EXCEEDED.
 """
 
+FLUSH_TIMEOUT_MS = 30_000  # Kafka ignores the timeout of a request with acks=1, so clients may send any
 EXPIRY_STEP_MS = 100
 
 _NEW = SequenceCheck.NEW  # access to an enum member is slow
@@ -200,9 +201,14 @@ class Writes:
                 return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error), refused=True)
             touched[partition] = replica
         time = time if rules.append_time else -1
-        if request.acks != -1:
+        if request.acks == -1:
+            deadline = Millis(ctx.now + max(1, request.timeout_ms))
+        elif request.acks == 1 and leading.commits_at_flush and len(self.purgatory) < MAX_PARKED_ACKS:
+            # In Kafka, a leader without followers commits a record before it answers. So a client finds its record
+            # below the next high watermark that it asks for.
+            deadline = Millis(ctx.now + max(request.timeout_ms, FLUSH_TIMEOUT_MS))
+        else:
             return ProducedBatch(partition, ErrorCode.NONE, base, log.start, append_time=time)
-        deadline = Millis(ctx.now + max(1, request.timeout_ms))
         self.purgatory.watch(
             partition, base + header.count, replica.leader_epoch, sender, request.id, base, deadline, time
         )

@@ -65,6 +65,11 @@ class PartitionLeaderRole(LeaderRole):
         """Whether the ISR has enough members for acks=all."""
         return len(self.isr) >= self.min_insync
 
+    @property
+    def commits_at_flush(self) -> bool:
+        """Whether the high watermark waits for the leader's own flush, and for nothing else."""
+        return len(self.isr) == self.min_insync == 1 and not self.log.lazy
+
     def own_end(self) -> int:
         """The end of the leader's own log that counts for the high watermark."""
         return self.log.durable_end

@@ -74,8 +74,8 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "ack-before-replication": (
         Change(
             "actors.broker.writes",
-            "if request.acks != -1:",
-            "if request.acks != -1 or leading.enough:",
+            "        if request.acks == -1:\n",
+            "        if request.acks == -1 and not leading.enough:\n",
         ),
     ),
     "forget-sequences": (

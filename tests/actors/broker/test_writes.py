@@ -25,7 +25,7 @@ from support.serving import ASKER, Serving
 class Bench(Serving):
     """A leader, and a producer that writes to it."""
 
-    def __init__(self, words: str = "", *, isr: tuple[int, ...] = (1,), min_insync: int = 1) -> None:
+    def __init__(self, words: str = "", *, isr: tuple[int, ...] = (1, 2), min_insync: int = 1) -> None:
         super().__init__(words, isr=isr, min_insync=min_insync)
         self.writes = Writes(self, self.on_appended, self.on_repeated, self.on_failure)
         self.kafka = False  # whether a Kafka client sends
@@ -60,6 +60,18 @@ def test_acks_1_is_answered_once_written() -> None:
     answer = Bench("a").produce(batch("b"))
     assert answer is not None
     assert (answer.error, answer.base_offset) == (ErrorCode.NONE, 1)
+
+
+def test_acks_1_is_below_the_high_watermark_when_a_leader_without_followers_answers():
+    bench = Bench(isr=(1,))
+    bench.send(batch("a"), timeout_ms=0)
+    bench.ctx.sleep(1_000)
+    bench.writes.on_timer(bench.ctx)
+    bench.writes.purgatory.flush_replies(bench.ctx)
+    assert bench.ctx.drain(Produced) == []
+    bench.commit()
+    [answer] = bench.ctx.drain(Produced)
+    assert answer.batches[0].error is ErrorCode.NONE
 
 
 def test_acks_0_is_never_answered() -> None:
@@ -130,7 +142,7 @@ def test_acks_2_do_not_exist() -> None:
 
 
 def test_acks_all_is_refused_below_min_insync() -> None:
-    bench = Bench(min_insync=2)
+    bench = Bench(isr=(1,), min_insync=2)
     assert refusal(bench.produce(batch("a"), acks=-1)) == (
         ErrorCode.NOT_ENOUGH_REPLICAS,
         "1 replicas are in sync, acks=all needs 2",
