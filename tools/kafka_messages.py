@@ -285,7 +285,7 @@ class Module:
             yield "import msgspec"
             yield ""
         if "Buffer" in body:
-            yield "from ....storage.disk import Buffer"
+            yield "from ....storage.disk.interface import Buffer"
         names = [
             name for name in ("NO_UUID", "Reader", "Records", "Schema", "Writer") if re.search(rf"\b{name}\b", body)
         ]

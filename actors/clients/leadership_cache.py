@@ -105,7 +105,7 @@ class LeadershipCache:
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
         self._answered_topics: set[str] = set()  # topics about which a broker has answered
         self._target = -1  # the newest metadata offset that was seen in a message
-        self._request_id: FetchLeadership | None = None
+        self._request: FetchLeadership | None = None
         self._timer_set = False  # the timer for the next request is set
         self._attempt = 0
         self._asking_since = 0  # the first of the requests for which one answer is enough
@@ -127,7 +127,7 @@ class LeadershipCache:
 
     def want_all(self, topics: Collection[str], ctx: Context) -> None:
         """Follow several topics, with one request."""
-        asking = self._request_id is not None or self._timer_set
+        asking = self._request is not None or self._timer_set
         unknown = [topic for topic in topics if topic not in self.topics]
         ask = any(topic not in self._wanted or not asking for topic in unknown)
         self._wanted.update(dict.fromkeys(topics))
@@ -150,7 +150,7 @@ class LeadershipCache:
 
     def refresh(self, ctx: Context, within_ms: int = JITTER_MS) -> None:
         """The cached metadata has proved outdated: ask soon, unless a request is already outstanding."""
-        if self._request_id is None and not self._timer_set:
+        if self._request is None and not self._timer_set:
             self._ask_in(ctx.random.randint(0, within_ms), ctx)
 
     def route(self, partition: Partition) -> Route | None:
@@ -197,7 +197,7 @@ class LeadershipCache:
         """Handle a timer; return False if it belongs to another object."""
         if isinstance(timer, FetchDue):
             self._timer_set = False
-            self._request_id = None
+            self._request = None
             self._ask(ctx)
             return True
         if isinstance(timer, Silence):
@@ -216,8 +216,8 @@ class LeadershipCache:
             self._requested_topics.clear()
         topics = None if self._all_topics else list(self._wanted)
         self._requested_topics[self._next_id] = topics or []
-        self._request_id = FetchLeadership(self._next_id, topics)
-        ctx.send(self.any_broker(), self._request_id)
+        self._request = FetchLeadership(self._next_id, topics)
+        ctx.send(self.any_broker(), self._request)
         # If this broker does not answer, the timer asks the next one. A late answer still counts.
         self._ask_in(backoff_ms(self._attempt, ctx, most=UNANSWERED_MAX_MS), ctx)
         self._attempt += 1
@@ -237,11 +237,11 @@ class LeadershipCache:
             self.controllers = {place.broker: place.endpoint for place in digest.controllers} or self.controllers
             self.controller = digest.controller
             self.broadcasts = list(digest.broadcasts) or self.broadcasts
-            if self._request_id is not None and self._request_id.id == digest.id and digest.offset >= self._target:
-                moved += self._forget_unlisted(digest, self._request_id.topics)
-        if self._request_id is None or not self._asking_since <= digest.id <= self._request_id.id:
+            if self._request is not None and self._request.id == digest.id and digest.offset >= self._target:
+                moved += self._forget_unlisted(digest, self._request.topics)
+        if self._request is None or not self._asking_since <= digest.id <= self._request.id:
             return moved
-        self._request_id = None
+        self._request = None
         if self.offset >= self._target and all(topic in self.topics for topic in self._wanted):
             self._timer_set = False
             self._attempt = 0
@@ -271,7 +271,7 @@ class LeadershipCache:
         if not self.answered:
             return []  # the first digest gives the offset at which the client starts to follow broadcasts
         # The cluster is active again, so a broker may answer now.
-        if self._silence_ms > SILENCE_MS and self._request_id is not None:
+        if self._silence_ms > SILENCE_MS and self._request is not None:
             self._ask_in(ctx.random.randint(0, JITTER_MS), ctx)
         self._silence_ms = SILENCE_MS
         ctx.set_timer(Silence(), SILENCE_MS + ctx.random.randint(0, JITTER_MS))

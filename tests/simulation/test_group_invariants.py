@@ -89,7 +89,7 @@ def g1(calm: Calm) -> None:
 
 def g2(calm: Calm) -> None:
     mine, others = calm.client("m1"), calm.client("m2")
-    mine.coordinator.member.owned.update(dict.fromkeys(others.reading.member.owned))
+    mine.coordinator.member.owned.update(dict.fromkeys(others.coordinator.member.owned))
     calm.stage.oracle.look(calm.stage.world, calm.stage.world.hosts["m1"])
 
 

@@ -97,10 +97,10 @@ def show(answer: Message) -> str:
             )
         case OffsetsFetched():
             return ", ".join(f"{place(each.partition)} {each.offset}" for each in answer.offsets)
-        case GroupDescribed(picture=picture):
-            assert picture is not None
-            members = "; ".join(f"{each.member} has {share(partitions_of(each.assigned))}" for each in picture.members)
-            return f"{picture.kind}, {picture.state}, led by {picture.leader or 'nobody'}; {members or 'no members'}"
+        case GroupDescribed(description=found):
+            assert found is not None
+            members = "; ".join(f"{each.member} has {share(partitions_of(each.assigned))}" for each in found.members)
+            return f"{found.kind}, {found.state}, led by {found.leader or 'nobody'}; {members or 'no members'}"
         case GroupsListed():
             return ", ".join(f"{each.group} ({each.kind}, {each.state})" for each in answer.groups) or "no groups"
         case _:

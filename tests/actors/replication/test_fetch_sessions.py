@@ -87,7 +87,7 @@ def refused(partition: Partition) -> FetchedPartition:
 
 def test_a_request_with_news_is_answered_at_once() -> None:
     desk = Desk()
-    desk.books.ready_followers[P0] = good(P0, b"abc")
+    desk.books.news[P0] = good(P0, b"abc")
     desk.fetch(1, P0)
     [answer] = desk.answers()
     assert (answer.id, answer.error, [part.partition for part in answer.partitions]) == (1, ErrorCode.NONE, [P0])
@@ -106,7 +106,7 @@ def test_a_request_without_news_waits_as_long_as_it_says() -> None:
 def test_a_parked_request_is_answered_by_records() -> None:
     desk = Desk()
     desk.open(P0)
-    desk.books.ready_followers[P0] = good(P0, b"abc")
+    desk.books.news[P0] = good(P0, b"abc")
     desk.sessions.appended(P0)
     desk.sessions.flush_replies(desk.ctx)
     [answer] = desk.answers()
@@ -117,8 +117,8 @@ def test_a_parked_request_is_answered_by_records() -> None:
 def test_news_of_many_partitions_are_one_answer() -> None:
     desk = Desk()
     desk.open(P0, P1)
-    desk.books.ready_followers[P0] = good(P0, b"abc")
-    desk.books.ready_followers[P1] = good(P1, b"def")
+    desk.books.news[P0] = good(P0, b"abc")
+    desk.books.news[P1] = good(P1, b"def")
     desk.sessions.appended(P0)
     desk.sessions.appended(P1)
     assert desk.answers() == []
@@ -130,7 +130,7 @@ def test_news_of_many_partitions_are_one_answer() -> None:
 def test_other_partitions_records_do_not_wake_it() -> None:
     desk = Desk()
     desk.open(P0)
-    desk.books.ready_followers[P1] = good(P1, b"abc")
+    desk.books.news[P1] = good(P1, b"abc")
     desk.sessions.appended(P1)
     desk.sessions.flush_replies(desk.ctx)
     assert desk.answers() == []
@@ -139,7 +139,7 @@ def test_other_partitions_records_do_not_wake_it() -> None:
 def test_a_session_remembers_what_was_listed_before() -> None:
     desk = Desk()
     desk.open(P0, P1)
-    desk.books.ready_followers[P1] = good(P1, b"abc")
+    desk.books.news[P1] = good(P1, b"abc")
     desk.sessions.appended(P1)
     desk.sessions.flush_replies(desk.ctx)
     [answer] = desk.answers()
@@ -151,7 +151,7 @@ def test_a_forgotten_partition_is_not_answered() -> None:
     session = desk.open(P0)
     desk.fetch(3, session=session, sequence=2, forgotten=(P0,))
     desk.answers()
-    desk.books.ready_followers[P0] = good(P0, b"abc")
+    desk.books.news[P0] = good(P0, b"abc")
     desk.sessions.appended(P0)
     desk.sessions.flush_replies(desk.ctx)
     assert desk.answers() == []
@@ -163,7 +163,7 @@ def test_a_high_watermark_alone_waits_for_records_to_ride_on() -> None:
     desk.sessions.hw_moved(P0, desk.ctx)
     assert desk.answers() == []
     assert desk.ctx.timers[HighWatermarkTimer()] == desk.ctx.now + 100
-    desk.books.ready_followers[P0] = good(P0)
+    desk.books.news[P0] = good(P0)
     desk.ctx._now += 100
     desk.sessions.on_hw_timer(desk.ctx)
     [answer] = desk.answers()
@@ -174,7 +174,7 @@ def test_it_rides_on_the_next_records_of_any_partition() -> None:
     desk = Desk()
     desk.open(P0, P1)
     desk.sessions.hw_moved(P0, desk.ctx)
-    desk.books.ready_followers = {P0: good(P0), P1: good(P1, b"abc")}
+    desk.books.news = {P0: good(P0), P1: good(P1, b"abc")}
     desk.sessions.appended(P1)
     desk.sessions.flush_replies(desk.ctx)
     [answer] = desk.answers()
@@ -183,7 +183,7 @@ def test_it_rides_on_the_next_records_of_any_partition() -> None:
 
 def test_a_partition_answered_with_an_error_leaves_the_session() -> None:
     desk = Desk()
-    desk.books.ready_followers[P0] = refused(P0)
+    desk.books.news[P0] = refused(P0)
     session = 0
     desk.fetch(1, P0)
     [answer] = desk.answers()
@@ -196,7 +196,7 @@ def test_a_partition_answered_with_an_error_leaves_the_session() -> None:
 
 def test_so_does_one_that_diverges() -> None:
     desk = Desk()
-    desk.books.ready_followers[P0] = FetchedPartition(P0, ErrorCode.NONE, 0, 0, 0, diverging=(0, 0))
+    desk.books.news[P0] = FetchedPartition(P0, ErrorCode.NONE, 0, 0, 0, diverging=(0, 0))
     desk.fetch(1, P0)
     [answer] = desk.answers()
     desk.fetch(2, session=answer.session, sequence=1)
@@ -208,7 +208,7 @@ def test_so_does_one_that_diverges() -> None:
 def test_records_are_not_sent_again_before_the_follower_has_told_what_it_took() -> None:
     desk = Desk()
     session = desk.open(P0)
-    desk.books.ready_followers[P0] = good(P0, b"abc")
+    desk.books.news[P0] = good(P0, b"abc")
     desk.sessions.appended(P0)
     desk.sessions.flush_replies(desk.ctx)
     assert [part.partition for part in desk.answers()[0].partitions] == [P0]
@@ -224,12 +224,12 @@ def test_records_are_not_sent_again_before_the_follower_has_told_what_it_took() 
 def test_but_what_is_wrong_is_told() -> None:
     desk = Desk()
     session = desk.open(P0)
-    desk.books.ready_followers[P0] = good(P0, b"abc")
+    desk.books.news[P0] = good(P0, b"abc")
     desk.sessions.appended(P0)
     desk.sessions.flush_replies(desk.ctx)
     desk.answers()
     desk.fetch(3, P1, session=session, sequence=2)
-    desk.books.ready_followers[P0] = refused(P0)
+    desk.books.news[P0] = refused(P0)
     desk.sessions.appended(P0)
     desk.sessions.flush_replies(desk.ctx)
     assert [part.error for part in desk.answers()[0].partitions] == [ErrorCode.FENCED_LEADER_EPOCH]
@@ -281,11 +281,11 @@ def test_a_second_request_has_the_first_answered() -> None:
 
 def test_an_answer_is_bounded_and_the_rest_follows_on_the_next_request() -> None:
     desk = Desk()
-    desk.books.ready_followers = {P0: good(P0, bytes(1 << 20)), P1: good(P1, b"abc")}
+    desk.books.news = {P0: good(P0, bytes(1 << 20)), P1: good(P1, b"abc")}
     desk.fetch(1, P0, P1)
     [first] = desk.answers()
     assert [part.partition for part in first.partitions] == [P0]
-    desk.books.ready_followers.pop(P0)
+    desk.books.news.pop(P0)
     desk.fetch(2, session=first.session, sequence=1)
     [second] = desk.answers()
     assert [part.partition for part in second.partitions] == [P1]

@@ -192,7 +192,7 @@ def test_a_request_that_cannot_be_translated_costs_its_connection_and_leaves_a_t
         client.tell(fetch_request())
         assert client.is_closed()
         assert place.listener.counters.failed == 1
-        assert any("AssertionError: Fetch expected Consumed, was told OffsetsFound" in line for line in place.log)
+        assert any("AssertionError: Fetch expected Consumed, found OffsetsFound" in line for line in place.log)
         assert other.ask(api_versions.ApiVersionsRequest()).error_code == 0
 
 
