@@ -116,7 +116,7 @@ class BrokerLifecycle:
         self.state = "registering"
         endpoint = ctx.me.rpartition("/")[0]
         self._register = Register(
-            0,
+            ctx.incarnation,  # as the id, so that no answer to an earlier process matches
             self.cluster_id,
             self.broker,
             ctx.incarnation,
@@ -143,7 +143,7 @@ class BrokerLifecycle:
 
     def on_registered(self, answer: Registered, ctx: Context) -> bool:
         """Handle the answer to a registration. Return True if this broker is registered now."""
-        if self.state != "registering":
+        if self.state != "registering" or answer.id != ctx.incarnation:
             return False
         if answer.error is ErrorCode.NONE:
             self.broker_epoch = answer.broker_epoch

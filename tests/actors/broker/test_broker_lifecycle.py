@@ -31,7 +31,7 @@ class Life:
 
     def answer(self, error: ErrorCode = ErrorCode.NONE, leader: int = -1, reason: str = "") -> bool:
         epoch = 40 if error is ErrorCode.NONE else -1
-        return self.member.on_registered(Registered(0, error, epoch, leader, reason), self.ctx)
+        return self.member.on_registered(Registered(self.ctx.incarnation, error, epoch, leader, reason), self.ctx)
 
     def reply(self, sequence: int, *, error: ErrorCode = ErrorCode.NONE, fenced: bool = False) -> None:
         self.member.on_reply(HeartbeatReply(sequence, error, 1, fenced), self.ctx)
@@ -56,6 +56,15 @@ def test_a_registration_says_who_and_where() -> None:
 def test_a_directory_with_nameless_logs_passes_for_a_new_one() -> None:
     [message] = Life().register(nameless=True).ctx.drain(Register)
     assert message.directory_id != "directory"
+
+
+def test_the_broker_epoch_of_an_earlier_process_is_not_taken():
+    """The controller would refuse every heartbeat with this epoch, so the broker would stay fenced."""
+    life = Life().register()
+    [message] = life.ctx.drain(Register)
+    assert not life.member.on_registered(Registered(0, ErrorCode.NONE, 39), life.ctx)
+    assert life.member.on_registered(Registered(message.id, ErrorCode.NONE, 40), life.ctx)
+    assert life.member.broker_epoch == 40
 
 
 def test_each_controller_is_asked_in_turn() -> None:
@@ -114,7 +123,7 @@ def test_a_member_has_a_broker_epoch_and_sends_heartbeats() -> None:
 
 def test_a_second_answer_changes_nothing() -> None:
     life = Life().run()
-    assert not life.member.on_registered(Registered(0, ErrorCode.NONE, 99), life.ctx)
+    assert not life.member.on_registered(Registered(life.ctx.incarnation, ErrorCode.NONE, 99), life.ctx)
     assert life.member.broker_epoch == 40
 
 
