@@ -76,7 +76,7 @@ class Raft:
         self._leader_state: LeaderState | None = None  # None unless leading
         self._following: FollowerRole | None = None
         self._fetch_id = 0
-        self._fetch_in_flight: int | None = None  # the id of the unanswered fetch
+        self._fetch_in_flight: Fetch | None = None  # the unanswered fetch
         self._wait_ms = config.fetch_wait_ms  # how long the leader may delay the last fetch
         self._fetch_after_flush = False  # a fetch must be sent as soon as the truncation of the log is durable
         self._reported_durable_end = 0  # the end of the durable log that was last reported to the leader
@@ -524,16 +524,16 @@ class Raft:
             return  # wait until the truncation of the log is durable
         wanted = replace(wanted, last_epoch=self._records.last_epoch)
         self._fetch_id += 1
-        self._fetch_in_flight = self._fetch_id
         self._reported_durable_end = wanted.durable
         self._wait_ms = self.config.idle_fetch_wait_ms if idle else self.config.fetch_wait_ms
         fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self._wait_ms, [wanted])
+        self._fetch_in_flight = fetch
         self._send(self.leader, fetch, ctx)
         ctx.set_timer(FetchTimer(), self._wait_ms + self.config.retry_ms + ctx.lateness.slack_ms // 2)
 
     def _on_fetched(self, answer: Fetched, ctx: Context) -> None:
         following = self._following
-        if answer.id != self._fetch_in_flight or len(answer.partitions) != 1:
+        if self._fetch_in_flight is None or answer.id != self._fetch_in_flight.id or len(answer.partitions) != 1:
             return
         self._fetch_in_flight = None
         part = answer.partitions[0]
@@ -577,6 +577,10 @@ class Raft:
             return
         if voter.directory_id != message.directory_id or message.epoch < self.epoch:
             return
+        if self._fetch_in_flight is not None and (message.epoch, message.leader) == (self.epoch, self.leader):
+            # The leader has not heard from this voter, so the fetch is probably lost. After a pause of this process its
+            # timer would wait for seconds. The id stays, in case that the fetch was only slow.
+            self._send(self.leader, self._fetch_in_flight, ctx)
         self._follow(message.epoch, message.leader, ctx, announced=True)
 
     def _on_end_epoch(self, message: EndEpoch, ctx: Context) -> None:

@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.actors.messages.replication import Fetch
 from barnabas.simulation.state_views import raft_of
 from barnabas.simulation.world import Perfect
 from support.raft_world import RaftWorld
+from support.voter_scene import Voter1
 
 MS = 1000
 
@@ -59,3 +61,13 @@ def test_a_quorum_whose_elections_were_lost_for_long_does_not_wait_for_long() ->
     began, goal = quorum.world.now, quorum.quorum.true_hw + 5
     assert quorum.world.run_while(lambda: quorum.quorum.true_hw < goal, 20_000 * MS)
     assert (quorum.world.now - began) // MS <= 1_300, f"{other} waited too long"
+
+
+def test_a_voter_repeats_its_fetch_when_the_leader_has_not_heard_from_it():
+    """After a pause the voter's own timer would wait for seconds, and its metadata would be that much behind."""
+    voter = Voter1()
+    voter.follow(2, 1)
+    voter.sync()
+    [lost] = voter.ctx.drain(Fetch)
+    voter.follow(2, 1)
+    assert voter.ctx.drain(Fetch) == [lost]
