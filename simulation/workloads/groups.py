@@ -300,7 +300,7 @@ class GroupsWorkload(Workload):
 
     def heal(self) -> None:
         """Start all members, and let none leave. If the group has a maximum size, the members above this limit stay
-        stopped.
+        stopped. The checks expect an owner for every partition, so at least one member must subscribe to each topic.
         """
         super().heal()
         most = self.figure("max_members")
@@ -311,6 +311,9 @@ class GroupsWorkload(Workload):
             self.arrive(name)
         for name in [*self.members[most:], *self.classic[most:]]:
             self.die(name)
+        wants = [self._wants[name] for name in self.members[:most]]
+        if not all(any(pattern or topic in topics for topics, pattern in wants) for topic in self._topics):
+            self.read(self.members[0], list(self._topics), "")
         self._churning = False
 
     def settled(self) -> bool:
