@@ -328,7 +328,8 @@ class Broker(Actor):
                 self.cleaner.client_served()
                 self.coordinator_logs.append(sender, message, ctx)
             case FetchLeadership() | Describe() | DescribeConfigs() | ListReassignments() | DescribeLogs():
-                self.queries.answer(sender, message, self._serving, self.majority_watch.lost_at, ctx)
+                leased = self.lifecycle.holds_lease(ctx.now)
+                self.queries.answer(sender, message, self._serving, leased, self.majority_watch.lost_at, ctx)
             case Measure():
                 ctx.send(sender, self.metrics.answer(message, self.image, self.majority_watch.lost_at, ctx))
             case FindCoordinator():

@@ -51,11 +51,15 @@ class BrokerQueries:
         self._metadata = metadata
         self._replicas = replicas
 
-    def answer(self, sender: Address, query: Query, serving: bool, majority_lost_at: int, ctx: Context) -> None:
+    def answer(
+        self, sender: Address, query: Query, serving: bool, leased: bool, majority_lost_at: int, ctx: Context
+    ) -> None:
         """Answer a request, or return an error if the broker does not serve yet."""
         answer = self._known(query, ctx) if serving else _too_early(query)
         if majority_lost_at >= 0 and isinstance(answer, Described):
             answer = replace(answer, controller=-1, majority_lost_at=majority_lost_at)
+        if not leased and isinstance(answer, Leadership):
+            answer = replace(answer, stale=True)
         ctx.send(sender, answer)
 
     def _known(self, query: Query, ctx: Context) -> Message:

@@ -42,6 +42,7 @@ JITTER_MS = 50
 SUCCESSION_JITTER_MS = 1_000
 RETRY_MIN_MS = 20
 RETRY_MAX_MS = 500  # a longer pause would delay the end of a failover
+ABSENCE_VALID_MS = 5_000  # an older answer does not prove that a topic is still missing
 UNANSWERED_MAX_MS = 2_000  # so that a client soon finds a cluster that has returned
 
 
@@ -104,6 +105,8 @@ class LeadershipCache:
         self._deleted_topics: set[TopicId] = set()
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
         self._answered_topics: set[str] = set()  # topics about which a broker has answered
+        self._answered_at = 0  # when a broker with a lease last answered
+        self._last_answer_stale = False  # it came from a broker without a lease
         self._target = -1  # the newest metadata offset that was seen in a message
         self._request: FetchLeadership | None = None
         self._timer_set = False  # the timer for the next request is set
@@ -135,13 +138,17 @@ class LeadershipCache:
             self._ask(ctx)
 
     def answered_about(self, topic: str) -> bool:
-        """Whether a broker has answered about this topic. If the topic is still unknown then, it does not exist."""
+        """Whether a broker with a lease has lately answered about this topic. If the topic is still unknown then, it
+        does not exist.
+        """
         return topic in self._answered_topics or topic in self.topics
 
     def unreachable(self) -> Failure:
         """Return the failure to report when no broker has answered."""
         places = ", ".join(self.bootstrap)
         silence = f"no broker answers at {places}: is the cluster up, and does it run Barnabas {VERSION}?"
+        if self._last_answer_stale:
+            silence = f"no broker at {places} has contact with an active controller: does a majority of them run?"
         return Failure(Why.NO_BROKERS, self.why_silent or silence)
 
     def unwant(self, topic: str) -> None:
@@ -197,6 +204,8 @@ class LeadershipCache:
         """Handle a timer; return False if it belongs to another object."""
         if isinstance(timer, FetchDue):
             self._timer_set = False
+            if self._attempt and ctx.now - self._answered_at > ABSENCE_VALID_MS:
+                self._answered_topics.clear()
             self._request = None
             self._ask(ctx)
             return True
@@ -230,7 +239,10 @@ class LeadershipCache:
         if digest.error is not ErrorCode.NONE or self._foreign(digest.cluster_id):
             return []
         self.answered = True
-        self._answered_topics.update(self._requested_topics.get(digest.id, ()))
+        self._last_answer_stale = digest.stale
+        if not digest.stale:
+            self._answered_topics.update(self._requested_topics.get(digest.id, ()))
+            self._answered_at = ctx.now
         moved = self._merge(digest.brokers, digest.topics, digest.leaders, digest.offset >= self.offset)
         if digest.offset >= self.offset:
             self.offset = digest.offset

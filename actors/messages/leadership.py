@@ -66,3 +66,4 @@ class Leadership(Message, frozen=True):
     controllers: list[BrokerPlace] = []
     controller: int = -1
     broadcasts: list[str] = []  # endpoints of the controllers' PUB sockets
+    stale: bool = False  # the broker has no lease, so a topic that it does not list may exist by now

@@ -1,0 +1,58 @@
+"""A client that reaches only a broker with outdated metadata is not told that an existing topic is missing."""
+
+import pytest
+
+from barnabas.actors.clients.commands import MakeTopic, SendRecords, Why
+from barnabas.actors.clients.producer import ProducerActor
+from barnabas.simulation.world import Perfect
+from barnabas.storage.records.batch import Record
+from support.cluster_world import Cluster
+
+
+class Island(Perfect):
+    """The hosts of the island reach only each other."""
+
+    def __init__(self, *hosts):
+        super().__init__()
+        self.hosts = set(hosts)
+
+    def delays(self, source, target, size, now):
+        return super().delays(source, target, size, now) if (source in self.hosts) == (target in self.hosts) else []
+
+    broadcast_delays = delays
+
+
+def failure_of_a_record(cluster, topic, after_first_answer=lambda: None):
+    cluster.world.tell("late", "producer", SendRecords(topic, [Record(None, b"v", (), -1)], ["v"], 0))
+    cluster.run(500)
+    after_first_answer()
+    cluster.until(lambda: bool(cluster.failures), 200_000)
+    return cluster.failures[0]
+
+
+@pytest.fixture
+def cluster():
+    cluster = Cluster().begin()
+    cluster.outsider = next(name for name in ("b1", "b2", "b3") if name != cluster.active())
+    cluster.client("late", "producer", ProducerActor([cluster.outsider], cluster))
+    cluster.world.start("late")
+    cluster.run(500)
+    return cluster
+
+
+@pytest.mark.parametrize("then_silent", [False, True])
+def test_a_broker_that_is_cut_off_does_not_prove_that_a_topic_is_missing(cluster, then_silent):
+    cluster.world.network = Island("late", cluster.outsider)
+    cluster.made = False
+    cluster.world.tell("admin", "admin", MakeTopic("new", "new", 1, 2, {}))
+
+    def go_silent():
+        cluster.world.network = Island("late") if then_silent else cluster.world.network
+
+    failure = failure_of_a_record(cluster, "new", go_silent)
+    assert cluster.made
+    assert failure.why is Why.NO_BROKERS
+
+
+def test_a_broker_with_a_lease_does(cluster):
+    assert failure_of_a_record(cluster, "nowhere").why is Why.UNKNOWN_TOPIC
