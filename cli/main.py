@@ -31,8 +31,8 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "topics", "produce", "consume", "groups", "delete_records", "brokers", "reassign",
-    "elections", "events", "explain", "trace", "dashboard", "chaos", "verify", "simulate", "demo", "learn", "bench",
-    "completion",
+    "elections", "events", "explain", "trace", "dashboard", "chaos", "verify", "simulate.command", "demo",
+    "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
 _OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "topic": "topics"}

@@ -9,7 +9,7 @@ from ..common.arguments import WrongUsage
 if TYPE_CHECKING:
     from ...simulation.report import Report
     from ...simulation.schedule import Schedule
-    from . import Ask
+    from .command import Ask
 
 
 def save(report: "Report", directory: str) -> Path:
@@ -25,7 +25,7 @@ def play(path: str, ask: "Ask") -> "Report":
     """Run the schedule in a file, with the bugs that it names."""
     from ...simulation.historic_bugs.bugs import injected
     from ...simulation.run import Options, replay
-    from . import told
+    from .command import told
 
     schedule = _read(path)
     with injected(*schedule.bugs):

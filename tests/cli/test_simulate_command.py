@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli import simulate as command
 from barnabas.cli.main import main
+from barnabas.cli.simulate import command
 from barnabas.simulation.run import Options, simulate
 from barnabas.simulation.schedule import Schedule
 
@@ -67,3 +67,15 @@ def test_a_bug_is_found(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> N
 def test_what_means_nothing_is_refused(words: list[str], sentence: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["simulate", *words]) == 2
     assert sentence in capsys.readouterr().err
+
+
+def test_fresh_seeds_are_new_each_time_and_can_be_run_again(capsys, tmp_path):
+    def printed(*words):
+        assert main(["simulate", *words, "--seconds", "1", "--jobs", "1"]) in (0, 1)
+        return capsys.readouterr().out.splitlines()
+
+    assert set(command.fresh_seeds(1000)).isdisjoint(command.fresh_seeds(1000))
+    first, result, *_ = printed("--fresh", "1", "--save", str(tmp_path))
+    seeds = first.rpartition("--seeds ")[2].rstrip(")")
+    again = printed("--seeds", seeds, "--save", str(tmp_path))
+    assert again[1].partition(" events")[0] == result.partition(" events")[0]
