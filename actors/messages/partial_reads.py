@@ -4,9 +4,15 @@ These messages are used only between the actors and the listeners of one process
 and the codec refuses them when they come from outside.
 """
 
-from ...storage.log.stored_records import StoredRecords
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
 from ..kernel import Message, Sender
 from .consume import Consume, ConsumedPartition
+
+if TYPE_CHECKING:  # every client imports this module with the codec, and needs no storage
+    from ...storage.log.stored_records import StoredRecords
 
 
 class ConsumePartly(Consume, frozen=True):
