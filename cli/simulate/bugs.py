@@ -38,30 +38,35 @@ def run_bugs(arguments: argparse.Namespace) -> int:
         elif len(wanted) > 1:
             print(_line(hunt), file=sys.stderr, flush=True)
         report = hunt.report
-        if hunt.found and report is not None and report.schedule is not None and arguments.bug is not None:
+        saved = hunt.found and arguments.bug is not None and not hunt.bug.rare  # a scenario records no schedule
+        if saved and report is not None and report.schedule is not None:
             path = Path(arguments.save) / f"{hunt.bug.name}.jsonl"
             path.write_bytes(report.schedule.dump())
             if not arguments.json:
                 print(f"{report.violations[0]}\nshrink: barnabas simulate --shrink {path}")
     hunts.sort(key=lambda hunt: wanted.index(hunt.bug.name))
     if arguments.json:
-        as_json([_picture(found) for found in hunts])
+        as_json([_as_row(found) for found in hunts])
     elif len(hunts) > 1:
         table(
             ("BUG", "ROW", "WHAT IT WAS", "HISTORY", "FOUND BY", "SEEDS"),
-            [(h.bug.name, h.bug.row or "", h.bug.what, h.bug.history, _by(h), h.runs) for h in hunts],
+            [(h.bug.name, h.bug.row or "", h.bug.what, h.bug.history, _by(h), _seeds(h)) for h in hunts],
         )
-        found = [hunt.runs for hunt in hunts if hunt.found]
-        print(f"{len(found)} of {len(hunts)} found, in {median(found) if found else 0:g} seeds in the median")
+        seeds = [hunt.runs for hunt in hunts if hunt.found and not hunt.bug.rare]
+        directed = sum(hunt.found and hunt.bug.rare for hunt in hunts)
+        how = f"{len(seeds)} in {median(seeds or [0]):g} seeds in the median, {directed} by their scenarios"
+        print(f"{len(seeds) + directed} of {len(hunts)} found: {how}")
     return 0 if all(found.found for found in hunts) else 1
 
 
 def _hunts(names: list[str], arguments: argparse.Namespace) -> "Iterator[Hunt]":
     """Yield the results as bugs are found, and at the end those that were not found."""
-    from ...simulation.historic_bugs.bugs import Hunt, hunt, named
+    from ...simulation.historic_bugs.bugs import Hunt, hunt, named, rehearse
 
     bugs = {name: bug for name in names if (bug := named(name)) is not None}
-    if len(bugs) == 1:
+    for name in [name for name, bug in bugs.items() if bug.rare]:
+        yield rehearse(bugs.pop(name))
+    if len(bugs) <= 1:
         yield from (hunt(bug, arguments.at_most) for bug in bugs.values())
         return
     jobs = arguments.jobs or os.cpu_count() or 1
@@ -106,12 +111,17 @@ def _by(hunt: "Hunt") -> str:
     return hunt.report.broken if hunt.found and hunt.report is not None else "NOT FOUND"
 
 
+def _seeds(hunt: "Hunt") -> int | str:
+    return "scenario" if hunt.bug.rare else hunt.runs
+
+
 def _line(hunt: "Hunt") -> str:
-    how = f"found by {_by(hunt)} in {hunt.runs} seeds" if hunt.found else f"not found in {hunt.runs} seeds"
+    where = "its scenario" if hunt.bug.rare else f"{hunt.runs} seeds"
+    how = f"found by {_by(hunt)} in {where}" if hunt.found else f"not found in {where}"
     return f"{hunt.bug.name}: {how}"
 
 
-def _picture(found: "Hunt") -> dict[str, object]:
+def _as_row(found: "Hunt") -> dict[str, object]:
     report = found.report
     return {
         "bug": found.bug.name,
@@ -120,6 +130,7 @@ def _picture(found: "Hunt") -> dict[str, object]:
         "row": found.bug.row,
         "found": found.found,
         "by": report.broken if report is not None else "",
+        "scenario": found.bug.rare,
         "seeds": found.runs,
         "seed": report.seed if report is not None else None,
         "violations": report.violations[:3] if report is not None else [],

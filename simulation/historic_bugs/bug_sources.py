@@ -9,6 +9,27 @@ from __future__ import annotations
 from .source_changes import Change
 
 BUG_SOURCES: dict[str, tuple[Change, ...]] = {
+    "compact-outside-isr": (
+        Change(
+            "actors.broker.cleaner",
+            " or state is None or self._me not in state.isr:",
+            " or state is None:",
+        ),
+    ),
+    "join-unchecked": (
+        Change(
+            "actors.replication.replica",
+            "if max(progress.start, 0) < progress.leader_start:",
+            "if progress.start < -1:",
+        ),
+    ),
+    "records-above-unchecked": (
+        Change(
+            "actors.replication.leader_role",
+            "return wanted.last_epoch < chain.epochs.epoch_at(chain.start)",
+            "return False",
+        ),
+    ),
     "first-back-leads": (
         Change(
             "actors.metadata.elr_election",

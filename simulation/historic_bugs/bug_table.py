@@ -31,6 +31,7 @@ class Bug(msgspec.Struct, frozen=True):
     invariants: tuple[str, ...]  # the invariants that the bug may violate
     scenario: Callable[[Any], None] | None = None  # triggers the bug; None: only random seeds find it
     stages: Callable[[int], ScenarioStage] = ScenarioStage  # creates the cluster for the scenario from a seed
+    rare: bool = False  # random seeds find it too seldom, so `simulate --bugs` plays its scenario
 
 
 BUGS = (
@@ -209,5 +210,17 @@ BUGS = (
     Bug(
         "miss-tombstones", 0, "Kafka's delete.retention.ms", "a replica that was away keeps what was deleted meanwhile",
         ("KEYS",), retention.a_tombstone_that_was_missed, LifeStage,
+    ),
+    Bug(
+        "compact-outside-isr", 0, "Barnabas, seed 333", "a replica compacts below a high watermark from a damaged disk",
+        ("P25", "KEYS"), retention.a_checkpoint_above_a_lost_truncation, LifeStage, rare=True,
+    ),
+    Bug(
+        "join-unchecked", 0, "Barnabas, seed 586", "a follower joins with records that its leader could not compare",
+        ("P5",), retention.a_tail_at_the_log_start_asks_to_join, retention.quiet_stage, rare=True,
+    ),
+    Bug(
+        "records-above-unchecked", 0, "Barnabas 0.2.0", "a follower appends to records that nobody could compare",
+        ("P2", "P5"), retention.a_tail_at_the_log_start_loses_power, retention.quiet_stage, rare=True,
     ),
 )  # fmt: skip

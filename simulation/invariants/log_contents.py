@@ -19,6 +19,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterator
+from contextlib import suppress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Protocol, cast
 
@@ -32,6 +33,7 @@ from ...actors.messages.delete_records import DeleteRecords, RecordsDeleted
 from ...actors.messages.envelope import Envelope, Partition
 from ...actors.metadata.image import MetadataImage
 from ...storage.compaction.compaction import LogCompaction
+from ...storage.disk.interface import StorageError
 from ...storage.disk.memory import MemoryDisk
 from ...storage.log.log import CorruptLog, Log
 from ...storage.log.producer_state import ProducerStates
@@ -362,12 +364,16 @@ class LogContentsChecker(Checker):
             for number in state.replicas:
                 copy = self.copies.member(number, partition)
                 gone = copy is None or world.hosts[copy.host].node is None  # a server that was stopped permanently
-                if copy is None or gone or copy.log is None or copy.host in self.oracle.lossy:
+                if copy is None or gone or copy.log is None:
                     continue
-                starts[copy.host] = copy.log.start
                 log = cast("Log", copy.log)
                 known = max(contents.records, default=-1) + 1
-                self._ends(world.hosts[copy.host], log, contents, self._read(log)[0], min(log.end, known))
+                # A damaged disk may have bits that nobody has read yet. But a log that can be read must be right.
+                lossy = copy.host in self.oracle.lossy
+                with suppress(*(CorruptLog, StorageError) if lossy else ()):
+                    self._ends(world.hosts[copy.host], log, contents, self._read(log)[0], min(log.end, known))
+                if not lossy:
+                    starts[copy.host] = log.start
             if world.now - self._moved.get(partition, -FOLLOWED_US) < FOLLOWED_US:
                 continue  # records still expire, and followers need time to delete them too
             self.premise("START")
