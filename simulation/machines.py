@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from ..actors.broker.broker import Broker, BrokerConfig
+from ..actors.clients.forwarding_admin import ForwardingAdmin
 from ..actors.controller.controller import Controller, ControllerConfig
 from ..actors.groups.group_coordinator import GroupCoordinator
 from ..actors.groups.settings import GroupCoordinatorSettings
 from ..actors.kernel import Actor
 from ..actors.messages.metadata import TOPIC_METADATA
 from ..actors.metadata.broker_configs import RETENTION_CHECK
+from ..actors.node import Node
 from ..actors.quorum.raft import Raft, RaftConfig, Voter
 from ..storage.disk.memory import MemoryDisk
 from ..storage.log.settings import LogSettings
+from ..transport.kafka.gateway import GATEWAY, ForwardingCallbacks
+from ..transport.kafka.limits import Limits
+from ..transport.kafka.metadata_view import MetadataView
 from .swarm import Shape
 from .world import Boot, World
+from .world.listeners import SimulatedListener
 
 CLUSTER = "simulated"
+LISTENER = "PLAINTEXT"
 SNAPSHOT_RECORDS = 60
 """The number of metadata records between two snapshots. It is small, so that most runs delete old records and load
 snapshots.
@@ -44,6 +53,17 @@ class Machines:
                 return self.actors(boot)
 
             world.add(name, factory, MemoryDisk(world.random(f"disk/{name}")), [TOPIC_METADATA], "broker")
+
+    def serve_kafka(self, limits: Limits) -> None:
+        """Give each broker a listener for Kafka clients. Call this before `start`."""
+        for name in self.brokers:
+            self.world.hosts[name].listen = partial(self._listener, limits)
+
+    def _listener(self, limits: Limits, node: Node) -> SimulatedListener:
+        broker = node.actors["broker"]
+        assert isinstance(broker, Broker)
+        view = MetadataView(broker, broker.me, CLUSTER, LISTENER)
+        return SimulatedListener(self.world, self.world.hosts[node.endpoint], node, view, limits)
 
     def start(self) -> None:
         """Start all servers of the cluster."""
@@ -83,6 +103,7 @@ class Machines:
             )
             actors["controller"] = Controller(config, raft)
         if boot.name in self.brokers:
+            kafka = self.world.hosts[boot.name].listen is not None
             actors["broker"] = Broker(
                 BrokerConfig(
                     number,
@@ -90,6 +111,7 @@ class Machines:
                     directory,
                     self.controllers,
                     broadcasts=tuple(self.controllers.values()),
+                    listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
                     boot_id=f"{boot.name}/{self.boots[boot.name]}",
                     # small values, so that brokers often need several steps to apply their new roles
                     roles_at_once=1 + number % 3,
@@ -98,4 +120,6 @@ class Machines:
                 )
             )
             actors["groups"] = GroupCoordinator(self.group_settings)
+            if kafka:
+                actors[GATEWAY] = ForwardingAdmin(boot.name, ForwardingCallbacks())
         return actors

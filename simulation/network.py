@@ -163,6 +163,12 @@ class HostileNetwork:
             return 0.0
         return self._rests.random()
 
+    def stream_delay(self, source: str, target: str, size: int) -> Micros:
+        return self._latency((source, target), size)
+
+    def stalled(self, link: Link, now: Micros) -> bool:
+        return self.is_cut(link, now) or self._clogged.get(link, 0) > now
+
     # --- Controls for the nemesis ---
 
     def cut(self, links: Iterable[Link], until: Micros, *, hold: bool = False) -> None:

@@ -396,11 +396,11 @@ class NodeLoop:
         node.end_turn()
         if node.has_effects:
             self._handled(node, at, "the end of a turn")
-        if self._on_turn is not None and self.ended is None:
-            self._on_turn(self)
         listener = self._listener
         if listener is not None:
-            listener.turned()
+            listener.turned()  # first, because `on_turn` may report that the port is open
+        if self._on_turn is not None and self.ended is None:
+            self._on_turn(self)
         if sockets.touched:
             sockets.settle()
         if sockets.readable or self._posted or (listener is not None and listener.pending):

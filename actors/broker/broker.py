@@ -208,6 +208,7 @@ class Broker(Actor):
         self.producer_ids = ProducerIdPool(config.id, config.controllers)
         self.reads = Reads(served, self._failed)
         self.writes = Writes(served, self._appended, self._advance, self._failed)
+        self.overtaking_guard = self.writes.guard
         self.corrupt_logs = CorruptLogs(
             config.id, config.controllers, self.replica_manager, self.lifecycle, self.metadata, self.writes.purgatory
         )

@@ -14,12 +14,57 @@ from typing import Generic, TypeVar
 
 from ...storage.disk.interface import Buffer
 from ...storage.records.batch import MAX_SEQUENCE, BatchHeader, InvalidBatch, parse_header
+from ..errors import ErrorCode
 from ..kernel import Millis
+from ..messages.envelope import Partition
+from ..messages.produce import ProduceBatch, ProducedBatch
 
 REMEMBERED_MS = 120_000  # Kafka's delivery.timeout.ms, for which clients repeat a batch
 MOST = 10_000  # producers; beyond this, the oldest entries are dropped
 
 Place = TypeVar("Place", bound=Hashable)
+
+
+_NEVER_REPEATED = (ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT)
+"""Kafka clients give up a batch with these errors. aiokafka then goes on with the next sequence."""
+
+_PERHAPS_REPEATED = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.CORRUPT_MESSAGE)
+"""Some clients give up. The Java client sends the same sequences again, and splits a batch that was too large."""
+
+
+class OvertakingGuard:
+    """All refused batches that one broker remembers. The handler of Kafka's Produce request keeps `without_topic`,
+    because batches for an unknown topic do not reach the broker.
+    """
+
+    def __init__(self) -> None:
+        self.without_topic = RefusedBatches[tuple[str, int]]()
+        self._repeated = RefusedBatches[Partition]()
+        self._perhaps_repeated = RefusedBatches[Partition]()
+
+    def note_refusal(self, batch: ProduceBatch, error: ErrorCode, now: Millis, *, kafka_client: bool) -> None:
+        """Let the producer's next batches wait for this one, if it may come again."""
+        partition, data = batch.partition, batch.batch.data
+        if not kafka_client or error not in _NEVER_REPEATED + _PERHAPS_REPEATED:
+            self._repeated.refused(partition, data, now)
+            return
+        self._repeated.forget(partition, data, now)
+        if error in _PERHAPS_REPEATED:
+            self._perhaps_repeated.refused(partition, data, now)
+
+    def check(self, partition: Partition, header: BatchHeader, now: Millis) -> ProducedBatch | None:
+        """Return the refusal for a batch that would overtake an earlier one, or None. The log does not know its
+        producer yet.
+        """
+        first = self._repeated.admit(partition, header, now)
+        if first is not None:
+            reason = f"producer {header.producer_id} must repeat the batch with sequence {first} first"
+            return ProducedBatch(partition, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, reason=reason)
+        if self._perhaps_repeated.holds_back(partition, header, now):
+            # Every client repeats after this error, and so shows whether it has given up the earlier batch.
+            reason = f"an earlier batch of producer {header.producer_id} was refused: repeat them in order"
+            return ProducedBatch(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, reason=reason)
+        return None
 
 
 class RefusedBatches(Generic[Place]):

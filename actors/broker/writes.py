@@ -27,7 +27,7 @@ from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica
 from .batch_validation import InvalidRecords, validate_batch
 from .produce_purgatory import ProducePurgatory
-from .refused_batches import RefusedBatches
+from .refused_batches import OvertakingGuard
 from .served_partitions import ServedPartitions
 
 RESERVE_BYTES = 64 << 20
@@ -70,12 +70,6 @@ _REFUSALS = {
     "too_large": ErrorCode.MESSAGE_TOO_LARGE,
 }
 
-_NEVER_REPEATED = (ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT)
-"""Kafka clients give up a batch with these errors. aiokafka then goes on with the next sequence."""
-
-_PERHAPS_REPEATED = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.CORRUPT_MESSAGE)
-"""Some clients give up. The Java client sends the same sequences again, and splits a batch that was too large."""
-
 
 class Writes:
     """Handles the requests of all producers of one broker. `advance` is called for replicas whose acknowledgements may
@@ -90,8 +84,7 @@ class Writes:
         self._advance_hw = advance
         self._on_failure = failed
         self.purgatory = ProducePurgatory()
-        self._refused = RefusedBatches[Partition]()
-        self._perhaps_repeated = RefusedBatches[Partition]()
+        self.guard = OvertakingGuard()
         self._expiring = False
 
     def produce(self, sender: Address, request: Produce, ctx: Context) -> None:
@@ -109,7 +102,7 @@ class Writes:
             if answer is not None:
                 done.append(answer)
                 if answer.error is not ErrorCode.NONE:
-                    self._note_refusal(request, batch, answer.error, ctx.now)
+                    self.guard.note_refusal(batch, answer.error, ctx.now, kafka_client=request.kafka_client)
         if done and request.acks != 0:
             ctx.send(sender, Produced(request.id, done))
         for replica in touched.values():
@@ -126,16 +119,6 @@ class Writes:
         self._expiring = len(self.purgatory) > 0
         if self._expiring:
             ctx.set_timer(AckTimer(), EXPIRY_STEP_MS)
-
-    def _note_refusal(self, request: Produce, batch: ProduceBatch, error: ErrorCode, now: Millis) -> None:
-        """Let the producer's next batches wait for this one, if it may come again."""
-        partition, data = batch.partition, batch.batch.data
-        if not request.kafka_client or error not in _NEVER_REPEATED + _PERHAPS_REPEATED:
-            self._refused.refused(partition, data, now)
-            return
-        self._refused.forget(partition, data, now)
-        if error in _PERHAPS_REPEATED:
-            self._perhaps_repeated.refused(partition, data, now)
 
     def _append(
         self,
@@ -228,15 +211,7 @@ class Writes:
             return None
         match verdict.check:
             case SequenceCheck.NEW:
-                first = self._refused.admit(partition, header, ctx.now)
-                if first is None and self._perhaps_repeated.holds_back(partition, header, ctx.now):
-                    # Every client repeats after this error, and so shows whether it has given up the earlier batch.
-                    reason = f"an earlier batch of producer {header.producer_id} was refused: repeat them in order"
-                    return ProducedBatch(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, reason=reason)
-                if first is None:
-                    return None
-                reason = f"producer {header.producer_id} must repeat the batch with sequence {first} first"
-                return ProducedBatch(partition, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, reason=reason)
+                return self.guard.check(partition, header, ctx.now)
             case SequenceCheck.DUPLICATE:
                 return verdict
             case SequenceCheck.FENCED:

@@ -8,6 +8,7 @@ oldest of `OLD_FILES` is deleted. The newest line is always in the file without 
 """
 
 import os
+import time
 from collections.abc import Iterable
 from contextlib import suppress
 from logging import LogRecord, makeLogRecord
@@ -19,6 +20,11 @@ from .layout import LOG_FILE
 LIMIT_BYTES = 8 << 20  # per file, so that logs do not fill a small disk
 OLD_FILES = 3
 OLD_LOG_FILES = [f"{LOG_FILE}.{number}" for number in range(OLD_FILES, 0, -1)]  # of a node, the oldest first
+
+
+def stamped(sentence: str) -> str:
+    """Return a line for a log file, with the current time."""
+    return f"{time.strftime('%Y-%m-%dT%H:%M:%S')} {sentence}\n"
 
 
 class RotatingLog:

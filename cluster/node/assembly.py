@@ -10,6 +10,7 @@ names are part of the actors' addresses.
 """
 
 import os
+import resource
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from random import Random
@@ -27,11 +28,11 @@ from ...actors.node import Node
 from ...actors.quorum.raft import Raft, RaftConfig, Voter
 from ...actors.time_keeper import TimeKeeper
 from ...storage.disk.interface import Disk
+from ...transport.kafka.gateway import GATEWAY, ForwardingCallbacks
 from ...transport.kafka.limits import Limits
-from ...transport.kafka.listener import KafkaListener
 from ...transport.kafka.listener_group import ListenerGroup
 from ...transport.kafka.metadata_view import MetadataView
-from ...transport.kafka.request_context import ForwardingCallbacks
+from ...transport.kafka.socket_listener import SocketListener
 from ..config.settings import BrokerSettings, ClusterConfig, NodeConfig, TopicDefaults, dotted
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import is_copy
@@ -42,7 +43,6 @@ BROKER = "broker"
 CONTROLLER = "controller"
 GROUPS = "groups"
 EVENTS = "events"
-GATEWAY = "gateway"
 TIME = "time"
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
@@ -107,7 +107,7 @@ def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str
 
 def kafka_listener(
     formatted: FormattedCluster, node_id: int, made: Node, log: Callable[[str], None]
-) -> KafkaListener | ListenerGroup | None:
+) -> SocketListener | ListenerGroup | None:
     """Create the listener for Kafka clients of an assembled node, or return None if the node does not serve them."""
     node = formatted.config.node(node_id)
     broker = made.actors.get(BROKER)
@@ -117,13 +117,18 @@ def kafka_listener(
     known = set(Limits.__struct_fields__)
     limits = Limits(**{field: getattr(settings, field) for field in settings.__struct_fields__ if field in known})
     directory = str(formatted.config.data_of(node))
+    most, descriptors = limits.max_connections, resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    if descriptors != resource.RLIM_INFINITY and descriptors // 2 < most:  # the other half is for logs
+        most = descriptors // 2
+        log(f"at most {most} Kafka clients, since this process may have {descriptors} descriptors")
     listeners = [
-        KafkaListener(
+        SocketListener(
             address,
             MetadataView(broker, node_id, formatted.cluster_id, name, directory),
             limits,
             log,
             native_port=node.endpoint.port,
+            max_connections=most,
         )
         for name, address, _ in formatted.listeners_of(node)
     ]
@@ -135,7 +140,8 @@ def kafka_listener(
         shared = control_directory(formatted)
         requests = RequestLog(shared / REQUESTS, node_id)
         for listener in listeners:
-            listener.interceptor = Interceptor(node_id, listener.view, FaultRules(shared / RULES), requests)
+            rules = FaultRules(shared / RULES)
+            listener.dispatcher.interceptor = Interceptor(node_id, listener.state.view, rules, requests)
     return listeners[0] if len(listeners) == 1 else ListenerGroup(listeners)
 
 

@@ -23,10 +23,9 @@ from ...transport.endpoints import host_and_port
 from ...transport.node_loop import loop_factory
 from ..config.link_ports import LINKS
 from ..directory.layout import LINKS_LOG, ClusterRefused, FormattedCluster, PortsTaken
-from ..directory.rotating_log import RotatingLog
+from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.links.commands import Order, ProxyReply
 from ..faults.links.proxy import Proxy
-from .process import stamped
 from .reports import NodeReport, ReportChannel
 
 MOST_OF_A_LINE = 1 << 20  # far above any command; input without line ends would fill the memory

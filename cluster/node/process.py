@@ -8,7 +8,6 @@ import gc
 import os
 import signal
 import sys
-import time
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from functools import partial
@@ -34,7 +33,7 @@ from ..directory.formatting import claim_directory
 from ..directory.layout import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
 from ..directory.moved_addresses import moved_addresses
 from ..directory.process_registry import forget_failure, record_failure
-from ..directory.rotating_log import RotatingLog
+from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.disk_and_clock import FAULTS_FILE, InjectionWatcher, allowed
 from .allocator import keep_freed_memory
 from .assembly import BROKER, EVENTS, assemble, kafka_listener, node_endpoints
@@ -241,11 +240,6 @@ def _to_log(path: Path) -> Callable[[str], None]:
     os.dup2(nothing, 0)
     os.close(nothing)
     return lambda sentence: log.write(stamped(sentence))
-
-
-def stamped(sentence: str) -> str:
-    """Return a line for a log file, with the current time."""
-    return f"{time.strftime('%Y-%m-%dT%H:%M:%S')} {sentence}\n"
 
 
 def _say(sentence: str) -> None:

@@ -33,11 +33,11 @@ from ..directory.event_file import EventFile
 from ..directory.format_migration import migrate
 from ..directory.formatting import claim_directory
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster
-from ..directory.rotating_log import RotatingLog
+from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.links.cuts import CutNode, Cuts
 from .assembly import assemble
 from .links_process import LinkThread
-from .process import RESERVE, finish, make_node_loop, stamped
+from .process import RESERVE, finish, make_node_loop
 from .reports import NodeReport
 
 PATIENCE = 30.0

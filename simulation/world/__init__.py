@@ -4,9 +4,9 @@ The world replaces the processes, sockets, disk flushes and clocks of a real clu
 after the other, each at its simulated time. The world makes no decisions of its own: the `Network` decides whether and
 when each message arrives, `flush_time` how long a flush takes, and the nemesis of the simulator which faults happen.
 
-Messages use `connections`, which behave like those of ZeroMQ. Broadcasts reach all running subscribers. Every message
-is encoded and decoded, so nodes share no memory. A hash, the trace, covers the content of all messages, so that two
-runs can be compared.
+Messages use `connections`, which behave like those of ZeroMQ, and Kafka clients use `streams`. Broadcasts reach all
+running subscribers. Every message is encoded and decoded, so nodes share no memory. A hash, the trace, covers the
+content of all messages, so that two runs can be compared.
 
 Times are in microseconds, because simulated messages may take less than a millisecond. Actors get milliseconds.
 """
@@ -32,6 +32,7 @@ from ...storage.disk.memory import Killed
 from ...transport.codec import Codec
 from .connections import Connections, Network, Perfect, SimulatedConnection
 from .host import EPOCH_WALL_MS, Boot, Clock, Host, Micros
+from .streams import Streams
 
 RECONNECT: Micros = 30_000
 """How long it takes until a reset connection is made again."""
@@ -95,6 +96,7 @@ class World:
         self._heap: list[tuple[Micros, bool, int, Callable[[], None]]] = []
         self._sequence = 0
         self._connections = Connections(self)
+        self.streams = Streams(self)
         self._waiting: dict[str, list[tuple[str, list[bytes]]]] = {}
         self._trace = blake2b(digest_size=16)
 
@@ -133,9 +135,10 @@ class World:
         incarnation = Incarnation(random.getrandbits(62) | 1)
         boot = Boot(name, incarnation, host.disk, random)
         host.node = Node(name, incarnation, host.disk, random, host.factory(boot))
-        self._note(f"start {name}")
+        self.note(f"start {name}")
         node = host.node
-        self._input(host, lambda: node.start(*self._times(host)))
+        host.listener = None if host.listen is None else host.listen(node)
+        self.input(host, lambda: node.start(*self.times(host)))
         for source, frames in self._waiting.pop(name, []):
             if source in self.hosts:
                 self._transmit(source, name, frames)
@@ -146,9 +149,10 @@ class World:
         node = host.node
         if node is None:
             return
-        self._note(f"crash {name}")
-        host.node = None
+        self.note(f"crash {name}")
+        host.node = host.listener = None
         host.life += 1
+        self.streams.crashed(host, lambda peer: self.route_gone_time(peer, name) is not None)
         for connection in self._connections.of(name):
             self._close(connection)
         crash = getattr(host.disk, "crash", None)
@@ -161,14 +165,14 @@ class World:
     def power_loss(self, name: str) -> None:
         """Let a machine lose power. Data that was not flushed is lost, partly or completely."""
         self.crash(name)
-        self._note(f"power {name}")
+        self.note(f"power {name}")
         self.hosts[name].disk.power_loss()  # type: ignore[attr-defined]
 
     def pause(self, name: str, duration: Micros) -> None:
         """Pause a process with SIGSTOP, and continue it later with SIGCONT. Then it handles everything that has arrived
         in the meantime.
         """
-        self._note(f"pause {name} {duration}")
+        self.note(f"pause {name} {duration}")
         self.hosts[name].paused_until = max(self.hosts[name].paused_until, self.now + duration)
 
     def resume(self, name: str) -> None:
@@ -180,9 +184,10 @@ class World:
 
     def reset_connections(self, source: str, target: str) -> None:
         """Reset the connection from `source` to `target`. Messages on it are lost. A new connection is made soon."""
+        self.streams.reset(source, target)
         connection = self._connections.between(source, target)
         if connection is not None:
-            self._note(f"reset {source} {target}")
+            self.note(f"reset {source} {target}")
             self._close(connection)
             host = self.hosts[source]
             self.later(host, RECONNECT, lambda: self._announce_back(host, target))
@@ -193,22 +198,24 @@ class World:
         """
         node = host.node
         if node is not None and self.hosts[target].node is not None:
-            self._note(f"back {host.name} {target}")
-            self._input(host, lambda: node.peer_back(target, *self._times(host)))
+            self.note(f"back {host.name} {target}")
+            if host.listener is not None:
+                host.listener.peer_back(target)
+            self.input(host, lambda: node.peer_back(target, *self.times(host)))
 
     def hint_gone(self, watcher: str, name: str) -> None:
         """Tell the node `watcher` that the node `name` has died, although this may be wrong."""
         host = self.hosts[watcher]
         if host.node is not None:
             node = host.node
-            self._input(host, lambda: node.peer_gone(name, Incarnation(0), *self._times(host)))
+            self.input(host, lambda: node.peer_gone(name, Incarnation(0), *self.times(host)))
 
     def tell(self, name: str, actor: str, message: Message) -> None:
         """Send a command to an actor of this host, from inside its process."""
         host = self.hosts[name]
         if host.node is not None:
             node = host.node
-            self._input(host, lambda: node.tell(actor, message, *self._times(host)))
+            self.input(host, lambda: node.tell(actor, message, *self.times(host)))
 
     def at(self, delay: Micros, action: Callable[[], None], *, first: bool = False) -> None:
         """Run a function later, for the nemesis or a workload. With `first`, it runs before all other events at the
@@ -249,10 +256,11 @@ class World:
 
     # --- Inputs of nodes ---
 
-    def _times(self, host: Host) -> tuple[Millis, Millis]:
+    def times(self, host: Host) -> tuple[Millis, Millis]:
+        """Return the monotonic clock and the wall clock of a host."""
         return host.clock.monotonic(self.now), Millis(EPOCH_WALL_MS + self.now // 1000 + host.clock.wall_offset_ms)
 
-    def _input(self, host: Host, action: Callable[[], None]) -> None:
+    def input(self, host: Host, action: Callable[[], object]) -> None:
         """Give an input to a running node, and carry out its effects."""
         node = host.node
         if node is None:
@@ -267,15 +275,21 @@ class World:
             return
         effects = node.flush()
         for actor, event in effects.events:
-            self._note(f"event {actor} {event!r}")
+            self.note(f"event {actor} {event!r}")
             if isinstance(event, ReplicaOffline) and event.traceback and Exception not in self.lets_die:
                 raise AssertionError(f"{event.sentence()}: {event.traceback}")
             for observer in self.observers:
                 observer.happened(self, host, actor, event)
+        listener = host.listener
         for to, envelope in effects.outgoing:
             for observer in self.observers:
                 observer.sent(self, host.name, to, envelope)
-            self._transmit(host.name, to, [bytes(frame) for frame in self._codec.encode(envelope)])
+            if listener is not None and to.startswith(listener.routes):
+                listener.reply(to, envelope)
+            else:
+                self._transmit(host.name, to, [bytes(frame) for frame in self._codec.encode(envelope)])
+        if listener is not None:
+            listener.turned()
         for topic, envelope in effects.published:
             self._broadcast(host.name, topic, envelope)
         for job_id, job in effects.jobs:
@@ -286,7 +300,7 @@ class World:
             observer.handled(self, host)
         if effects.stop is not None and host.node is node:
             host.stopped = effects.stop
-            self._note(f"stop {host.name} {effects.stop}")
+            self.note(f"stop {host.name} {effects.stop}")
             self.crash(host.name)
 
     def _end_turn_soon(self, host: Host, node: Node) -> None:
@@ -307,13 +321,13 @@ class World:
             node.ran.update(node.actors)
             node.end_turn()
 
-        self._input(host, end)
+        self.input(host, end)
         host.turn_of = None
         host.busy_until = self.now  # the inputs have paid for their answers
 
     def _died(self, host: Host, error: BaseException) -> None:
         host.stopped = str(error)
-        self._note(f"died {host.name} {error}")
+        self.note(f"died {host.name} {error}")
         if self.on_failure is not None:
             self.on_failure(host, error)
         self.crash(host.name)
@@ -325,15 +339,18 @@ class World:
         life = host.life
 
         def run() -> None:
-            if host.life != life:
-                return
-            if host.backlog or self.now < host.paused_until or self.now < host.busy_until:
-                host.backlog.append((life, action))
-                self._drain_later(host)
-            else:
-                action()
+            if host.life == life:
+                self.when_ready(host, action)
 
         self._push(self.now + delay, run)
+
+    def when_ready(self, host: Host, action: Callable[[], None]) -> None:
+        """Give a host an input now, or after the waiting ones if it is paused or busy."""
+        if host.backlog or self.now < host.paused_until or self.now < host.busy_until:
+            host.backlog.append((host.life, action))
+            self._drain_later(host)
+        else:
+            action()
 
     def _drain_later(self, host: Host) -> None:
         if not host.draining:
@@ -382,8 +399,8 @@ class World:
         except StorageError as error:
             self._died(host, error)
             return
-        self._note(f"synced {host.name} {generation}")
-        self._input(host, lambda: node.synced(generation, *self._times(host)))
+        self.note(f"synced {host.name} {generation}")
+        self.input(host, lambda: node.synced(generation, *self.times(host)))
 
     def _schedule_job(self, host: Host, job_id: JobId, job: Job) -> None:
         def run() -> None:
@@ -395,8 +412,8 @@ class World:
                 result = job.run(host.disk)
             except StorageError as error:
                 failure = str(error)
-            self._note(f"job {host.name} {job.name} {failure}")
-            self._input(host, lambda: node.job_done(job_id, result, failure, *self._times(host)))
+            self.note(f"job {host.name} {job.name} {failure}")
+            self.input(host, lambda: node.job_done(job_id, result, failure, *self.times(host)))
 
         self.later(host, self.job_time(host) * host.slowness, run)
 
@@ -419,7 +436,7 @@ class World:
         if node is None or host.alarm != due:
             return
         host.alarm = None
-        self._input(host, lambda: node.advance(*self._times(host)))
+        self.input(host, lambda: node.advance(*self.times(host)))
 
     # --- The network ---
 
@@ -440,7 +457,7 @@ class World:
         node = host.node
         if node is None:
             return
-        self._note(f"deliver {origin} {host.name}")
+        self.note(f"deliver {origin} {host.name}")
         for frame in frames:
             self._trace.update(frame)
         envelope = self._codec.decode(frames)
@@ -448,7 +465,7 @@ class World:
             envelope = msgspec.structs.replace(envelope, to=actor)
         for observer in self.observers:
             observer.delivered(self, host.name, envelope)
-        self._input(host, lambda: node.deliver(envelope, origin, *self._times(host)))
+        self.input(host, lambda: node.deliver(envelope, origin, *self.times(host)))
 
     def _broadcast(self, source: str, topic: str, envelope: Envelope) -> None:
         for observer in self.observers:
@@ -471,7 +488,7 @@ class World:
         delay = self.route_gone_time(connection.target, connection.source)
         if node is not None and delay is not None:
             gone = partial(node.route_gone, connection.route)
-            self.later(target, delay, lambda: self._input(target, lambda: gone(*self._times(target))))
+            self.later(target, delay, lambda: self.input(target, lambda: gone(*self.times(target))))
 
     def _announce_gone(self, watcher: str, gone: str, incarnation: Incarnation) -> None:
         host = self.hosts[watcher]
@@ -479,12 +496,16 @@ class World:
         if host.node is None or delay is None:
             return
 
+        if host.listener is not None and "controller" in host.node.actors:  # only these nodes watch the others
+            host.listener.peer_dropped(gone)
+
         def hint() -> None:
             if self.hosts[gone].node is None and host.node is not None:
                 node = host.node
-                self._input(host, lambda: node.peer_gone(gone, incarnation, *self._times(host)))
+                self.input(host, lambda: node.peer_gone(gone, incarnation, *self.times(host)))
 
         self.later(host, delay, hint)
 
-    def _note(self, what: str) -> None:
-        self._trace.update(f"{self.now} {what}\n".encode())
+    def note(self, what: str, data: bytes = b"") -> None:
+        """Add something that has happened to the trace."""
+        self._trace.update(f"{self.now} {what}\n".encode() + data)

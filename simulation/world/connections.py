@@ -40,6 +40,14 @@ class Network(Protocol):
         """Return the fraction of the messages on a breaking connection that still arrive."""
         ...
 
+    def stream_delay(self, source: str, target: str, size: int) -> Micros:
+        """Return the delay of a piece of a TCP stream, on a link that is not stalled."""
+        ...
+
+    def stalled(self, link: tuple[str, str], now: Micros) -> bool:
+        """Return whether the bytes of TCP streams must wait, because the link is cut or clogged."""
+        ...
+
 
 class Perfect:
     """A network that loses nothing. Every message takes 100 µs."""
@@ -58,6 +66,12 @@ class Perfect:
 
     def left_over(self, source: str, target: str) -> float:
         return 0.0
+
+    def stream_delay(self, source: str, target: str, size: int) -> Micros:
+        return 100
+
+    def stalled(self, link: tuple[str, str], now: Micros) -> bool:
+        return False
 
 
 class _Direction(msgspec.Struct, eq=False):

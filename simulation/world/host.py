@@ -8,13 +8,15 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import msgspec
 
 from ...actors.kernel import Actor, Incarnation, Millis
+from ...actors.messages.envelope import Envelope
 from ...actors.node import Node
 from ...storage.disk.interface import Flushable, FlushTask
+from ...transport.kafka.event_loop import Transport
 
 Micros = int
 
@@ -50,6 +52,37 @@ class Clock(msgspec.Struct):
 EPOCH_WALL_MS = 1_700_000_000_000
 
 
+class Receiver(Protocol):
+    """The code at one end of a stream."""
+
+    def data_received(self, data: bytes) -> None: ...
+
+    def connection_lost(self) -> None: ...
+
+    def pause_writing(self) -> None: ...
+
+    def resume_writing(self) -> None: ...
+
+
+class Listener(Protocol):
+    """The listener for Kafka clients of a process. `KafkaListener` explains the methods."""
+
+    routes: str
+
+    @property
+    def serving(self) -> bool: ...
+
+    def accept(self, transport: Transport, client: str) -> Receiver: ...
+
+    def reply(self, to: str, envelope: Envelope) -> None: ...
+
+    def turned(self) -> None: ...
+
+    def peer_dropped(self, endpoint: str) -> None: ...
+
+    def peer_back(self, endpoint: str) -> None: ...
+
+
 class Host:
     """A machine with at most one running process."""
 
@@ -61,6 +94,8 @@ class Host:
         self.subscriber = ""
         self.clock = Clock()
         self.node: Node | None = None
+        self.listen: Callable[[Node], Listener] | None = None  # makes the listener of a process; None: it has none
+        self.listener: Listener | None = None
         # changes with each start and end of the process, so that events for an earlier process are ignored
         self.life = 0
         self.paused_until: Micros = 0

@@ -36,7 +36,7 @@ def test_a_controller_that_is_cut_off_is_replaced_without_a_gap_in_the_leases_of
     others = [name for name in NODES if name != old]
     cluster.world.network = HostileNetwork(NetworkRates(stream=False), cluster.world)
     cluster.world.network.cut(both_ways([old], others), cluster.world.now + 60_000 * MS)
-    cut_at = cluster.world._times(cluster.world.hosts[old])[0]
+    cut_at = cluster.world.times(cluster.world.hosts[old])[0]
     cluster.run(600)
     assert not cluster.node(old).actors["controller"].raft.confirmed(cut_at + 1_160)
     for _ in range(400):

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from random import Random
 
+from barnabas.actors.broker.refused_batches import OvertakingGuard
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message, Payload
 from barnabas.actors.messages.consume import Consume, Consumed, ConsumedPartition
@@ -18,12 +20,12 @@ from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, P
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log, LogSettings
 from barnabas.transport.kafka.limits import MIB, Limits
-from barnabas.transport.kafka.listener import KafkaListener
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import MetadataView, uuid_of
+from barnabas.transport.kafka.socket_listener import SocketListener
 from barnabas.transport.node_loop import Ending
 from support.kafka_client import KafkaClient, batch
-from support.shells import Mailbox, Running, start
+from support.shells import LIMIT, Mailbox, Running, start
 
 TOPIC = TopicId("AAAAAAAAAAAAAAAAAAAAAw")
 
@@ -45,6 +47,7 @@ class StandIn(Mailbox):
         super().__init__(reply or self._usual)
         self.record_bytes = record_bytes
         self.log = log
+        self.overtaking_guard = OvertakingGuard()
         self.image = MetadataImage()
         self.image.apply(
             [
@@ -93,11 +96,17 @@ def filled_log(size: int) -> Log:
 class Opened:
     """A listener in its own node loop."""
 
-    def __init__(self, listener: KafkaListener, running: Running, log: list[str]) -> None:
+    def __init__(self, listener: SocketListener, running: Running, log: list[str]) -> None:
         self.listener, self.running, self.log = listener, running, log
 
     def client(self) -> KafkaClient:
         return KafkaClient(self.listener.address)
+
+    def turn(self) -> None:
+        """Wait for the end of a turn of the node."""
+        over = threading.Event()
+        self.running.do(lambda ctx: self.listener.state.scheduler.call_soon(over.set))
+        assert over.wait(LIMIT)
 
     def serves(self) -> bool:
         """Return whether another client gets an answer."""
@@ -106,7 +115,7 @@ class Opened:
 
     def counts(self, name: str, least: int = 1) -> bool:
         """Wait until this number of connections is counted. Return whether that happened."""
-        return soon(lambda: getattr(self.listener.counters, name) >= least)
+        return soon(lambda: getattr(self.listener.state.counters, name) >= least)
 
 
 def soon(true: Callable[[], bool], seconds: float = 15.0) -> bool:
@@ -123,6 +132,8 @@ def soon(true: Callable[[], bool], seconds: float = 15.0) -> bool:
 def opened(broker: StandIn | None = None, ends: Ending = Ending.CLOSED, **limits: int) -> Iterator[Opened]:
     broker = broker or StandIn()
     log: list[str] = []
-    listener = KafkaListener("127.0.0.1:0", MetadataView(broker, 1, "cluster", LISTENER), Limits(**limits), log.append)
+    listener = SocketListener("127.0.0.1:0", MetadataView(broker, 1, "cluster", LISTENER), Limits(**limits), log.append)
     with start(broker, listener=listener, ends=ends, log=log.append) as running:
-        yield Opened(listener, running, log)
+        place = Opened(listener, running, log)
+        place.turn()  # it opens the port
+        yield place

@@ -22,105 +22,126 @@ later ones with it.
 
 from __future__ import annotations
 
-import asyncio
 from collections import deque
-from collections.abc import Sequence
-from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY
-from typing import TYPE_CHECKING, cast
+from collections.abc import Callable, Sequence
+from typing import Protocol
 
+from ...actors.kernel import Message
+from ...actors.messages.partial_reads import CheckRecords
 from ...storage.disk.interface import Buffer, StorageError
 from ...storage.log.reading import CorruptLog
 from ...storage.log.stored_records import StoredRecords
 from ..wrong_port import Redirection, is_zeromq_greeting
+from .api_keys import APIS
+from .client_session import ClientSession
 from .codec import HEADER_LEAST
+from .event_loop import Transport
 from .limits import LARGE, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD
-from .omitted_partitions import OmittedPartitions
+from .listener_state import ListenerState
+from .request_context import RequestContext
 from .wire import Records
-
-if TYPE_CHECKING:
-    from .listener import KafkaListener
-    from .request_context import RequestContext
 
 PRODUCE = b"\0\0"  # the API key of a produce request: the first two bytes of its frame
 
+LONG_POLLS = frozenset(api.key for api in APIS.values() if api.name in ("Fetch", "JoinGroup", "SyncGroup"))
+"""Requests that wait for other clients. They are given up when their connection ends."""
 
-class Connection(asyncio.BufferedProtocol):
-    """The connection of one client. All methods run on the event loop's thread."""
+
+class Table(Protocol):
+    """The part of `ConnectionTable` that a connection uses."""
+
+    turns: deque[Connection]
+    silent: dict[Connection, None]
+    replying: dict[Connection, None]
+
+    def lost(self, connection: Connection) -> None: ...
+
+    def cut(self, connection: Connection, count: str, why: str) -> None: ...
+
+    def guarded(self, connection: Connection, action: Callable[[], None]) -> None: ...
+
+
+class Connection:
+    """The connection of one client. All methods run on the thread of the node."""
 
     __slots__ = (
+        "_budget",
         "_closing",
         "_continue_scheduled",
         "_filled",
         "_frame",
         "_length",
-        "_listener",
         "_paused",
         "_redirection",
         "_start",
+        "_state",
+        "_table",
         "_unwritten_parts",
         "_write_buffer_full",
         "active",
+        "answers",
         "blocked",
+        "cut",
         "exchanges",
         "frames",
         "lost",
-        "omitted",
+        "messages",
         "queued",
         "replies",
-        "route",
+        "session",
         "transport",
+        "unreadable",
         "unsent",
         "waiting",
     )
 
-    def __init__(self, listener: KafkaListener) -> None:
-        self.route = ""
-        self.transport: asyncio.Transport | None = None
-        self.frames: deque[memoryview] = deque()  # complete frames whose requests have not begun
-        self.queued = 0  # bytes in `frames`
-        self.exchanges: deque[RequestContext] = deque()  # requests that have begun, in their order
-        self.replies: list[Records] = []  # the parts of the responses that leave at the end of this turn
-        self.unsent = 0  # bytes in `replies`
-        self._unwritten_parts: deque[memoryview | StoredRecords] = (
-            deque()
-        )  # response parts that the transport has not got yet
-        self._write_buffer_full = False  # the transport's write buffer is full
-        self._continue_scheduled = False  # `_continue` is scheduled
-        self._closing = False  # the connection closes when all responses have left
-        self.lost = False  # the transport has ended; the remaining requests get no responses
-        self.blocked = 0  # bytes of responses in memory that the client does not read; 0 for a client that reads them
-        self.waiting = False  # the listener knows that the next request may begin
-        self.active = 0.0  # the last time at which bytes moved, on the loop's clock
-        self.omitted = OmittedPartitions()
-        self._listener = listener
+    def __init__(self, transport: Transport, session: ClientSession, state: ListenerState, table: Table) -> None:
+        self.transport = transport
+        self.session = session
+        self._state, self._budget, self._table = state, state.budget, table
+        self.active = state.now  # the last time at which bytes moved
+        # Receiving.
         self._start = b""  # the first bytes of a frame, while it has no buffer
         self._frame: bytearray | None = None  # a large frame of which some bytes are missing
         self._length = 0  # the length of that frame according to its first bytes
         self._filled = 0
         self._paused = False
         self._redirection: Redirection | None = None  # None unless this is a native client at the wrong port
+        self.frames: deque[memoryview] = deque()  # complete frames whose requests have not begun
+        self.queued = 0  # bytes in `frames`
+        # Work for the dispatcher.
+        self.exchanges: deque[RequestContext] = deque()  # requests that have begun, in their order
+        self.messages: deque[tuple[RequestContext, str, Message]] = deque()  # from these requests to actors
+        self.answers: deque[tuple[RequestContext, object]] = deque()  # for these requests
+        self.unreadable: CheckRecords | None = None  # asks the broker to check records that could not be read
+        self.waiting = False  # the connection waits for its turn, or takes it
+        # Sending.
+        self.replies: list[Records] = []  # the parts of the responses that leave at the end of this turn
+        self.unsent = 0  # bytes in `replies`
+        self._unwritten_parts: deque[memoryview | StoredRecords] = deque()  # the transport has not got them yet
+        self._write_buffer_full = False  # the transport's write buffer is full
+        self._continue_scheduled = False  # `_continue` is scheduled
+        self.blocked = 0  # bytes of responses in memory that the client does not read; 0 for a client that reads them
+        # The end.
+        self.cut = False  # the listener has found a reason to close the connection
+        self._closing = False  # the connection closes when all responses have left
+        self.lost = False  # the transport has ended; the remaining requests get no responses
 
     # --- Callbacks of the transport ---
 
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = cast(asyncio.Transport, transport)
-        self.transport.set_write_buffer_limits(high=WRITE_AHEAD)
-        socket = self.transport.get_extra_info("socket")
-        # Finds clients that vanished without closing.
-        socket.setsockopt(SOL_SOCKET, SO_KEEPALIVE, 1)
-        # asyncio sets this only for sockets that were created with TCP's protocol number, and these were not. Without
-        # it the second of two replies waits up to 40 ms, until the client has acknowledged the first.
-        socket.setsockopt(IPPROTO_TCP, TCP_NODELAY, 1)
-        self._listener.opened(self)
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        self._listener.buffered -= len(self._frame or b"")
+    def connection_lost(self) -> None:
+        """Free the buffers of the transport. The requests that have arrived go on."""
+        self._budget.buffered -= len(self._frame or b"")
+        self._budget.starved.pop(self, None)
         self._frame, self._start, self.lost = None, b"", True
         self._unwritten_parts.clear()
-        self._listener.closed(self)
-
-    def eof_received(self) -> bool:
-        return False  # close the connection: a client that closes its side gets no more responses
+        self.replies, self.unsent = [], 0
+        self._block(0)
+        self._table.lost(self)
+        if self.exchanges and self.exchanges[0].header.api.key in LONG_POLLS:
+            self.exchanges.popleft().give_up()
+        self.more()
+        self._budget.resume_starved()
 
     def pause_writing(self) -> None:
         self._write_buffer_full = True
@@ -135,29 +156,30 @@ class Connection(asyncio.BufferedProtocol):
     def _proceed(self) -> None:
         if not self._continue_scheduled:
             self._continue_scheduled = True
-            asyncio.get_running_loop().call_soon(self._continue)
+            self._state.scheduler.call_soon(lambda: self._table.guarded(self, self._continue))
 
     def _continue(self) -> None:
         self._continue_scheduled = False
-        self.active = self._listener.now
+        self.active = self._state.now
         self._push()
         self.more()
 
-    def get_buffer(self, sizehint: int) -> memoryview:
+    def get_buffer(self) -> memoryview:
+        """Return the place for the next bytes. Call `buffer_updated` with their number."""
         if self._frame is None:
-            return self._listener.scratch
+            return self._state.scratch
         return memoryview(self._frame)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:
         if self._closing:
             return
-        if self._redirection is not None and self.transport is not None:
+        if self._redirection is not None:
             self.transport.write(self._redirection.answer(nbytes))
             return
-        self.active = self._listener.now
-        self._listener.counters.bytes_in += nbytes
+        self.active = self._state.now
+        self._state.counters.bytes_in += nbytes
         if self._frame is None:
-            self._parse(self._start + self._listener.scratch[:nbytes])
+            self._parse(self._start + self._state.scratch[:nbytes])
         else:
             self._filled += nbytes
             self._fill()
@@ -171,14 +193,14 @@ class Connection(asyncio.BufferedProtocol):
         position, end = 0, len(data)
         while end - position >= 4:
             length = int.from_bytes(view[position : position + 4], signed=True)
-            if not HEADER_LEAST <= length <= self._listener.limits.socket_request_max_bytes:
+            if not HEADER_LEAST <= length <= self._state.limits.socket_request_max_bytes:
                 self._not_a_request(data, length)
                 return
             if end - position - 4 < length:
-                if length > LARGE and self._listener.full:
+                if length > LARGE and self._budget.full:
                     # No buffer yet: otherwise the waiting frames alone could fill the budget, and wait for ever.
                     self._pause()
-                    self._listener.starved[self] = None
+                    self._budget.starved[self] = None
                     break
                 self._begin(length, view[position + 4 :])
                 return
@@ -187,21 +209,19 @@ class Connection(asyncio.BufferedProtocol):
         self._start = bytes(view[position:])
 
     def _not_a_request(self, data: bytes, length: int) -> None:
-        listener = self._listener
-        if listener.native_port and self in listener.silent and is_zeromq_greeting(data):
-            assert self.transport is not None, "the connection has a transport"
-            self._redirection = Redirection(listener.native_port)
+        if self._state.native_port and self in self._table.silent and is_zeromq_greeting(data):
+            self._redirection = Redirection(self._state.native_port)
             self.transport.write(self._redirection.answer(len(data)))
         else:
-            most = listener.limits.socket_request_max_bytes
-            listener.malformed(self, f"a frame of {length} bytes; socket.request.max.bytes is {most}")
+            most = self._state.limits.socket_request_max_bytes
+            self._table.cut(self, "malformed", f"a frame of {length} bytes; socket.request.max.bytes is {most}")
 
     def _begin(self, length: int, start: memoryview) -> None:
         self._start = b""
         self._length, self._filled = length, len(start)
         self._frame = bytearray(max(min(length, STEP), len(start)))
         self._frame[: len(start)] = start
-        self._listener.buffered += len(self._frame)
+        self._budget.buffered += len(self._frame)
 
     def _fill(self) -> None:
         frame = self._frame
@@ -210,28 +230,27 @@ class Connection(asyncio.BufferedProtocol):
             return
         if len(frame) == self._length:
             self._frame = None
-            self._listener.buffered -= len(frame)
+            self._budget.buffered -= len(frame)
             self._whole(memoryview(frame))
-        elif self._listener.full:
-            self._listener.over_budget(self)
+        elif self._budget.full:
+            self._table.cut(self, "over_budget", f"{self._budget.buffered} bytes of requests wait to be handled")
         else:
-            larger = bytearray(
-                min(self._length, 2 * len(frame))
-            )  # the transport still has a view of the old buffer, so that one cannot grow
+            # The transport still has a view of the old buffer, so that one cannot grow.
+            larger = bytearray(min(self._length, 2 * len(frame)))
             larger[: len(frame)] = frame
-            self._listener.buffered += len(larger) - len(frame)
+            self._budget.buffered += len(larger) - len(frame)
             self._frame = larger
 
     def _whole(self, frame: memoryview) -> None:
         self.frames.append(frame)
         self.queued += len(frame)
-        self._listener.buffered += len(frame)
-        self._listener.silent.pop(self, None)
+        self._budget.buffered += len(frame)
+        self._table.silent.pop(self, None)
 
     @property
     def closing(self) -> bool:
         """Whether the connection is closed or will be, so that it takes no more bytes or responses."""
-        return self._closing or self.transport is None or self.transport.is_closing()
+        return self._closing or self.transport.is_closing()
 
     @property
     def amid(self) -> bool:
@@ -240,18 +259,24 @@ class Connection(asyncio.BufferedProtocol):
 
     # --- Requests ---
 
-    def more(self) -> None:
-        """Check after a change whether the next request may begin, and whether to continue reading from the client."""
+    def more(self, *, wake: bool = True) -> None:
+        """Check after a change whether the connection needs a turn, and whether to continue reading from the client.
+        During a turn of the node's loop there is no need to `wake` it.
+        """
+        if not self.waiting and (
+            self.messages or self.answers or (self.frames and self.may_begin()) or (self.lost and not self.exchanges)
+        ):
+            self.waiting = True
+            self._table.turns.append(self)
+            if wake:
+                self._state.wake()
         if not self.frames and not self._paused:
             return
-        if not self.waiting and self.may_begin():
-            self.waiting = True
-            self._listener.has_request(self)
         ahead = len(self.frames) > READ_AHEAD_FRAMES or self.queued > READ_AHEAD_BYTES
-        ahead = ahead or (self.queued > 0 and self._listener.full)
+        ahead = ahead or (self.queued > 0 and self._budget.full)
         if ahead and not self._paused:
             self._pause()
-        elif not ahead and self._paused and self not in self._listener.starved:
+        elif not ahead and self._paused and self not in self._budget.starved:
             self.resume()
 
     def may_begin(self) -> bool:
@@ -268,7 +293,7 @@ class Connection(asyncio.BufferedProtocol):
         """Remove and return the frame of the next request."""
         frame = self.frames.popleft()
         self.queued -= len(frame)
-        self._listener.buffered -= len(frame)
+        self._budget.buffered -= len(frame)
         return frame
 
     def drop_frames(self) -> None:
@@ -276,12 +301,23 @@ class Connection(asyncio.BufferedProtocol):
         while self.frames:
             self.next_frame()
 
-    def send(self, parts: Sequence[Records]) -> None:
-        """Send a response at the end of this turn of the loop, together with the other responses of this turn."""
-        if not self.replies:
-            self._listener.replies(self)
-        self.replies += parts
-        self.unsent += sum(map(len, parts))
+    def give_up(self) -> None:
+        """Forget all requests."""
+        self.drop_frames()
+        while self.exchanges:
+            self.exchanges.popleft().give_up()
+        self.more()
+
+    # --- Responses ---
+
+    def send(self, parts: Sequence[Records]) -> int:
+        """Send a response at the end of this turn, together with the other responses of this turn. Returns its size."""
+        size = sum(map(len, parts))
+        if not self.lost:
+            self._table.replying[self] = None
+            self.replies += parts
+            self.unsent += size
+        return size
 
     def flush(self) -> None:
         """Send the responses of this turn with few writes. Small parts are joined, and large parts are not copied."""
@@ -289,9 +325,8 @@ class Connection(asyncio.BufferedProtocol):
         if self.closing:
             self.more()
             return
-        self.active = self._listener.now
+        self.active = self._state.now
         if len(parts) == 1 and type(only := parts[0]) is bytes and len(only) <= LARGE and not self.blocked:
-            assert self.transport is not None, "a connection that is not closing has a transport"
             self.transport.write(only)  # an acknowledgement, as a rule
             if self._write_buffer_full:
                 self._push()  # counts the unread bytes
@@ -319,7 +354,6 @@ class Connection(asyncio.BufferedProtocol):
         After TURN_BYTES this stops and continues in a later callback. Otherwise a client that reads fast would block
         the whole node.
         """
-        assert self.transport is not None, "the connection has a transport"
         if self.transport.is_closing():
             return  # `connection_lost` cleans up, now or later
         leaving, left = self._unwritten_parts, TURN_BYTES
@@ -336,9 +370,9 @@ class Connection(asyncio.BufferedProtocol):
             self.transport.write(part)
         if leaving or self._write_buffer_full:
             in_memory = sum(part.in_memory if isinstance(part, StoredRecords) else len(part) for part in leaving)
-            self._listener.blocked(self, max(1, self.transport.get_write_buffer_size() + in_memory))
+            self._block(max(1, self.transport.get_write_buffer_size() + in_memory))
         else:
-            self._listener.blocked(self, 0)
+            self._block(0)
             if self._closing:
                 self.transport.close()
 
@@ -348,33 +382,45 @@ class Connection(asyncio.BufferedProtocol):
             self._unwritten_parts.popleft()
             return
         try:
-            self._unwritten_parts.appendleft(memoryview(records.read(self._listener.piece)))
+            self._unwritten_parts.appendleft(memoryview(records.read(self._budget.piece)))
         except (CorruptLog, StorageError) as error:
-            self._listener.unreadable(self, records, str(error))
+            # The client will ask again, and the broker checks the log for damage.
+            self.unreadable = CheckRecords(records.log, records.offset)
+            self._table.cut(self, "unreadable", str(error))
 
     # --- Flow control ---
 
+    def _block(self, size: int) -> None:
+        self._budget.unread_bytes += size - self.blocked
+        self.blocked = size
+
     def _pause(self) -> None:
-        if self.transport is not None and not self._paused and not self.closing:
+        if not self._paused and not self.closing:
             self._paused = True
             self.transport.pause_reading()
 
     def resume(self) -> None:
         """Continue reading from the client."""
-        if self.transport is not None and self._paused and not self.closing:
-            self._paused = False
-            self.active = self._listener.now
-            self.transport.resume_reading()
-            if self._start:
-                self._parse(self._start)
+        if self._paused and not self.closing:
+            self._table.guarded(self, self._read_again)
+
+    def _read_again(self) -> None:
+        self._paused = False
+        self.active = self._state.now
+        self.transport.resume_reading()
+        if self._start:
+            self._parse(self._start)
 
     def close(self, *, abort: bool = False) -> None:
         """Close the connection after the remaining responses have left, or with `abort` at once."""
-        if self.transport is None:
+        if self.lost:
             return
         if abort:
             self.transport.abort()
         elif not self._closing:
-            self.flush()
-            self._closing = True
-            self._push()
+            self._table.guarded(self, self._close_after_responses)
+
+    def _close_after_responses(self) -> None:
+        self.flush()
+        self._closing = True
+        self._push()

@@ -22,7 +22,7 @@ class Limits(msgspec.Struct, frozen=True):
     """
 
     max_connections: int = 10_000
-    """With more connections, too few descriptors would be left for the logs. Each connection also takes 4 KB of memory.
+    """With more connections, too few descriptors would be left for the logs. Each connection also takes a few KB.
     When the limit is reached, a connection that has never sent a request is closed for a new one.
     """
 

@@ -11,15 +11,15 @@ from collections.abc import Callable, Sequence
 from ...actors.kernel import Millis
 from ...actors.messages.envelope import Envelope
 from ...actors.node import Node
-from .listener import KafkaListener
+from .socket_listener import SocketListener
 
 
 class ListenerGroup:
     """A `ClientListener` that passes each call on. The listeners take turns."""
 
-    routes = KafkaListener.routes
+    routes = SocketListener.routes
 
-    def __init__(self, listeners: Sequence[KafkaListener]) -> None:
+    def __init__(self, listeners: Sequence[SocketListener]) -> None:
         self._listeners = tuple(listeners)
         self._turns = deque(listeners)
         for number, listener in enumerate(listeners):

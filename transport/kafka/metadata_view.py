@@ -13,6 +13,7 @@ from functools import lru_cache
 from shutil import disk_usage
 from typing import NamedTuple, Protocol
 
+from ...actors.broker.refused_batches import OvertakingGuard
 from ...actors.messages.envelope import Partition, TopicId
 from ...actors.metadata.image import MetadataImage
 from ...actors.metadata.state import BrokerState, PartitionState, TopicState
@@ -25,6 +26,8 @@ from .wire import NO_UUID
 
 class MetadataHolder(Protocol):
     """The part of the broker that the listener reads."""
+
+    overtaking_guard: OvertakingGuard
 
     @property
     def image(self) -> MetadataImage:
@@ -71,6 +74,7 @@ class MetadataView:
         self.listener = listener
 
     image: MetadataImage = forwarded("_broker.image")
+    overtaking_guard: OvertakingGuard = forwarded("_broker.overtaking_guard")
 
     @property
     def serving(self) -> bool:

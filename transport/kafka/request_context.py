@@ -3,90 +3,53 @@
 The handler of an API is a coroutine. It sends messages to actors of the node, awaits their answers, and returns the
 response. asyncio does not schedule it. The listener runs it up to its first `await` when the turn of its request has
 come, and continues it with each answer. So the messages of pipelined requests reach the actors in the order of the
-requests. A handler may await only answers: no sleep and no socket.
+requests. A handler may await only the methods of its context: no sleep and no socket.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import Any, Protocol, TypeVar, cast
 
-from ...actors.clients.commands import ClientCommand, Failure
 from ...actors.kernel import Message
-from ...actors.messages.describe_cluster import Described
-from ...actors.messages.envelope import TopicId
 from ...actors.messages.groups import GroupReply
+from .client_session import ClientSession
 from .codec import Header, write_response
+from .listener_state import ListenerState
+from .metadata_view import MetadataView
 from .wire import Records, Schema
 
-if TYPE_CHECKING:
-    from .listener import KafkaListener
-    from .metadata_view import MetadataView
-
+T = TypeVar("T")
 M = TypeVar("M", bound=Message)
 Numbered = TypeVar("Numbered", bound=GroupReply)
 
 BROKER = "broker"
 GROUPS = "groups"
-GATEWAY = "gateway"
-NO_TOPIC = TopicId("")
 
 
 class Rejected(Exception):
     """The client cannot get any readable response, so its connection is closed, as Kafka does in such a case."""
 
 
-class CommandOutcome(NamedTuple):
-    """The result of a request's admin command: a `failure`, an answer, or the id of a topic."""
+class Dispatch(Protocol):
+    """The part of the `Dispatcher` that a request uses."""
 
-    number: int  # the number of the command within its request
-    failure: Failure | None = None
-    answer: Message | None = None
-    topic_id: TopicId = NO_TOPIC
-    starts: dict[int, int] | None = None  # the new start offsets of partitions after a deletion of records
+    state: ListenerState
 
+    def said(self, context: RequestContext, actor: str, message: Message) -> None:
+        """Queue a message for an actor."""
 
-class Ticket:
-    """Identifies a command of a request, so that its outcome reaches this request."""
+    def answered(self, context: RequestContext, answer: object) -> None:
+        """Queue an answer for a request."""
 
-    __slots__ = ("context", "number")
+    def yielded(self, context: RequestContext) -> None:
+        """Continue a request with None, before any answer to its connection."""
 
-    def __init__(self, context: RequestContext, number: int) -> None:
-        self.context, self.number = context, number
+    def watch(self, context: RequestContext, true: Callable[[], bool], timeout_ms: int) -> None:
+        """Continue a request with None when the condition holds after a turn, or after the timeout."""
 
-    def tell(self, outcome: CommandOutcome) -> None:
-        self.context.listener.answered(self.context, outcome)
-
-
-class ForwardingCallbacks:
-    """Passes the outcomes of admin commands to the requests that sent them."""
-
-    def done(self, token: object, topic_id: TopicId) -> None:
-        ticket = _ticket(token)
-        ticket.tell(CommandOutcome(ticket.number, topic_id=topic_id))
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        ticket = _ticket(token)
-        ticket.tell(CommandOutcome(ticket.number, starts=starts))
-
-    def described(self, token: object, description: Described) -> None:
-        self.answered(token, description)
-
-    def answered(self, token: object, answer: Message) -> None:
-        ticket = _ticket(token)
-        ticket.tell(CommandOutcome(ticket.number, answer=answer))
-
-    def failed(self, token: object, failure: Failure) -> None:
-        ticket = _ticket(token)
-        ticket.tell(CommandOutcome(ticket.number, failure))
-
-    def closed(self) -> None:
-        """Does nothing, because this `ForwardingAdmin` is never closed."""
-
-
-def _ticket(token: object) -> Ticket:
-    assert isinstance(token, Ticket), "each token at the gateway is the ticket of a request"
-    return token
+    def unwatch(self, context: RequestContext) -> None:
+        """Forget the condition of a request."""
 
 
 class Unfinished(Exception):
@@ -110,11 +73,11 @@ class RequestContext:
     of this broker.
     """
 
-    __slots__ = ("_listener", "coroutine", "done", "header", "number", "parts", "route")
+    __slots__ = ("_dispatcher", "coroutine", "done", "header", "number", "parts", "session")
 
-    def __init__(self, listener: KafkaListener, route: str, number: int, header: Header) -> None:
-        self._listener = listener
-        self.route = route
+    def __init__(self, dispatcher: Dispatch, session: ClientSession, number: int, header: Header) -> None:
+        self._dispatcher = dispatcher
+        self.session = session
         self.number = number
         self.header = header
         self.coroutine: Coroutine[None, object, Schema | None] | None = None
@@ -127,12 +90,12 @@ class RequestContext:
 
     @property
     def view(self) -> MetadataView:
-        return self._listener.view
+        return self._dispatcher.state.view
 
     @property
-    def listener(self) -> KafkaListener:
-        """The listener, for its limits and settings."""
-        return self._listener
+    def listener(self) -> ListenerState:
+        """The settings of the listener, and the state that its connections share."""
+        return self._dispatcher.state
 
     @property
     def client(self) -> str:
@@ -142,13 +105,13 @@ class RequestContext:
     @property
     def host(self) -> str:
         """The address of the client, as Kafka prints it."""
-        return self._listener.host_of(self.route)
+        return f"/{self.session.host}"
 
     def tell(self, actor: str, message: Message) -> None:
         """Send a message to an actor of this node. Its answers come back to this request, in order."""
-        self._listener.said(self, actor, message)
+        self._dispatcher.said(self, actor, message)
 
-    async def answer(self, kind: type[M]) -> M:
+    async def answer(self, kind: type[T]) -> T:
         """Await the next answer."""
         found = await _ANSWER
         assert isinstance(found, kind), f"{self.header.api.name} expected {kind.__name__}, found {found!r}"
@@ -169,18 +132,18 @@ class RequestContext:
             answers[answer.id] = answer
         return [answers[place] for place in range(len(messages))]
 
-    async def commands(self, make: Sequence[Callable[[object], ClientCommand]]) -> list[CommandOutcome]:
-        """Send admin commands to the controller through `ForwardingAdmin`. Each command is made with its token. Returns
-        the outcomes in the order of the commands.
+    def answered(self, answer: object) -> None:
+        """Give this request an answer that is not a message of an actor."""
+        self._dispatcher.answered(self, answer)
+
+    async def next_turn(self) -> None:
+        """Let the other connections and the node work, and then continue. Call this between the slices of long work.
+
+        The messages that were told so far are delivered meanwhile, and their answers are kept for `answer`. The
+        metadata may change. The next request of this connection does not begin.
         """
-        for number, command in enumerate(make):
-            self.tell(GATEWAY, command(Ticket(self, number)))
-        outcomes: dict[int, CommandOutcome] = {}
-        while len(outcomes) < len(make):
-            found = await _ANSWER
-            assert isinstance(found, CommandOutcome), f"{self.header.api.name} expected an outcome, found {found!r}"
-            outcomes[found.number] = found
-        return [outcomes[number] for number in range(len(make))]
+        self._dispatcher.yielded(self)
+        await _ANSWER
 
     async def until(self, true: Callable[[], bool], timeout_ms: int) -> bool:
         """Wait until the condition holds for the metadata of this broker, at most for the timeout. Returns whether it
@@ -188,9 +151,18 @@ class RequestContext:
         """
         if true():
             return True
-        self._listener.watch(self, true, timeout_ms)
-        await _ANSWER
+        self._dispatcher.watch(self, true, timeout_ms)
+        try:
+            await _ANSWER
+        finally:
+            self._dispatcher.unwatch(self)
         return true()
+
+    def give_up(self) -> None:
+        """End the handler where it waits. The request gets no response."""
+        self.done = True
+        if self.coroutine is not None:
+            self.coroutine.close()
 
     def resume(self, answer: object) -> list[Records]:
         """Continue the coroutine with an answer, or with None at the start. Returns the encoded response. Raises

@@ -8,7 +8,6 @@ request to `apis.produce`, and also the response after an error of the broker.
 from __future__ import annotations
 
 import struct
-from typing import TYPE_CHECKING
 
 from ...actors.kernel import Payload
 from ...actors.messages.envelope import Partition
@@ -17,12 +16,10 @@ from ...actors.metadata.internal_topics import INTERNAL_TOPICS
 from ...storage.records.batch import HEADER_SIZE
 from .api_keys import APIS
 from .apis.produce import MAGIC_AT, respond
+from .client_session import ClientSession
 from .codec import Header, read_header, read_request, write_response
-from .request_context import RequestContext
+from .request_context import Dispatch, RequestContext
 from .wire import Records
-
-if TYPE_CHECKING:
-    from .listener import KafkaListener
 
 VERSIONS = range(9, 12)  # they have the same layout
 
@@ -62,7 +59,7 @@ class ShortProduce(RequestContext):
         ]
 
 
-def short_produce(listener: KafkaListener, route: str, number: int, frame: memoryview) -> ShortProduce | None:
+def short_produce(dispatcher: Dispatch, session: ClientSession, number: int, frame: memoryview) -> ShortProduce | None:
     """Return the request in this frame, or None if it needs the general path."""
     try:
         key, version, correlation, length = _HEADER.unpack_from(frame)
@@ -92,12 +89,13 @@ def short_produce(listener: KafkaListener, route: str, number: int, frame: memor
     if partitions != _ONE or length <= HEADER_SIZE or frame[end:] != _NO_TAGS or frame[at + MAGIC_AT] != 2:
         return None
     records = frame[at:end]
+    listener = dispatcher.state
     topic = listener.view.image.topic(name)
     if topic is None or not 0 <= index < topic.partitions or name in INTERNAL_TOPICS:
         return None
     if listener.refused.knows((name, index), records):
         return None
-    request = ShortProduce(listener, route, number, Header(_API, version, correlation, client))
+    request = ShortProduce(dispatcher, session, number, Header(_API, version, correlation, client))
     request.frame, request.name = frame, encoded_name
     batch = ProduceBatch(Partition(topic.id, index), -1, Payload(records))
     request.message = Produce(number, acks, timeout_ms, [batch], kafka_client=True)

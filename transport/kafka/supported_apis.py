@@ -13,7 +13,7 @@ from importlib import import_module
 from typing import NamedTuple
 
 from .api_keys import APIS
-from .codec import Header, UnknownApi
+from .codec import Header
 from .request_context import Handler, handler
 
 SERVED = {  # API -> module in `apis`; the coroutine is named like the generated module
@@ -62,6 +62,8 @@ SERVED = {  # API -> module in `apis`; the coroutine is named like the generated
     "SaslAuthenticate": "security",
 }
 
+SERVED_VERSIONS = {api.key: range(api.least, api.newest + 1) for api in APIS.values() if api.name in SERVED}
+
 SHOWN_FROM = {"Produce": 0}
 """Lowest versions that are advertised although this cluster does not serve them. Old releases of librdkafka only
 compress if they see Produce 0 (KAFKA-18659), but then send version 7.
@@ -87,9 +89,7 @@ def shown() -> list[AdvertisedApi]:
 
 
 def handler_of(header: Header) -> Handler:
-    """Return the handler of a request. Raises UnknownApi."""
-    if header.api.name not in SERVED:
-        raise UnknownApi(header.api.key, header.version, header.correlation)
+    """Return the handler of a request for an API that is served."""
     return _handler(header.api.key)
 
 

@@ -62,7 +62,7 @@ def test_whole_requests_before_the_end_of_a_connection_reach_the_broker_in_order
                     client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 client.socket.close()
         assert written_before_the_end(broker) == WORDS
-        assert soon(lambda: place.listener.buffered == 0)
+        assert soon(lambda: place.listener.state.budget.buffered == 0)
 
 
 def test_a_fetch_that_waits_does_not_hold_back_the_last_requests() -> None:

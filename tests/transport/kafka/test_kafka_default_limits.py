@@ -41,12 +41,12 @@ def test_the_last_connection_is_served_and_the_next_one_is_closed():
 def test_a_silent_connection_is_closed_after_the_last_millisecond(sent, limit_ms):
     with opened() as place, place.client() as client:
         client.send(sent)
-        assert soon(lambda: bool(place.listener.silent))
+        assert soon(lambda: bool(place.listener.connections.silent))
         assert place.counts("bytes_in", len(sent))
-        [connection] = place.listener.silent
+        [connection] = place.listener.connections.silent
 
         def closed_after(ms):
-            place.running.look(lambda ctx: place.listener.close_overdue(connection.active + ms / 1000))
+            place.running.look(lambda ctx: place.listener.connections.sweep(connection.active + ms / 1000))
             return connection.closing
 
         assert (closed_after(limit_ms - 1), closed_after(limit_ms + 1)) == (False, True)
@@ -66,7 +66,7 @@ def test_requests_of_more_than_twice_the_budget_arrive_together_and_all_are_answ
             client.send(frame[:100])
             assert place.counts("bytes_in", 100 * number)
         assert place.serves(), "small requests do not wait"
-        buffered = place.listener.buffered
+        buffered = place.listener.state.budget.buffered
         for client in clients:
             client.send(frame[100:])
             assert client.hear(header).responses[0].name == "unknown"
@@ -78,11 +78,11 @@ def test_requests_of_more_than_twice_the_budget_arrive_together_and_all_are_answ
 def test_when_unread_answers_fill_the_budget_the_next_one_comes_whole_in_small_pieces():
     broker = StandIn(record_bytes=32 * MIB)
     with opened(broker) as place, ExitStack() as stack:
-        while (owed := place.listener.unread_bytes) <= DEFAULT.queued_max_response_bytes + 16 * MIB:
+        while (owed := place.listener.state.budget.unread_bytes) <= DEFAULT.queued_max_response_bytes + 16 * MIB:
             last = stack.enter_context(place.client())
             last.tell(fetch_request())
-            assert soon(lambda: place.listener.unread_bytes > owed + 16 * MIB)
-        assert place.listener.piece == SPARING
+            assert soon(lambda: place.listener.state.budget.unread_bytes > owed + 16 * MIB)
+        assert place.listener.state.budget.piece == SPARING
         log = broker.log = filled_log(4 * MIB)
         answer = stack.enter_context(place.client()).ask(fetch_request())
         assert answer.responses[0].partitions[0].records == log.read(0, 8 * MIB, limit=log.end)

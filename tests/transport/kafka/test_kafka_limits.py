@@ -39,7 +39,7 @@ def test_connections_beyond_the_limit_are_closed_and_places_that_are_left_are_ta
             assert client.ask(api_versions.ApiVersionsRequest()).error_code == 0
         with place.client() as fourth:
             assert fourth.is_closed()
-        assert place.listener.counters.refused == 1
+        assert place.listener.state.counters.refused == 1
         assert "a Kafka client's connection was closed (refused): there are 3 already, see max.connections" in place.log
         clients[0].socket.close()
         assert soon(lambda: _served(place))
@@ -51,7 +51,7 @@ def test_connections_that_never_ask_for_anything_keep_nobody_out() -> None:
         idle = [stack.enter_context(socket.create_connection((host, int(port)), timeout=20)) for _ in range(3)]
         assert place.counts("accepted", 3)
         assert soon(lambda: _served(place)), "as soon as they are old enough to be strangers"
-        assert place.listener.counters.idle == 1
+        assert place.listener.state.counters.idle == 1
         idle[0].settimeout(20)
         assert idle[0].recv(1) == b"", "the oldest one has gone"
 
@@ -113,7 +113,7 @@ def test_idle_connections_cost_little_and_disturb_nobody() -> None:
 def test_a_small_reply_does_not_wait_until_the_client_has_acknowledged_the_one_before() -> None:
     with opened() as place, place.client() as client:
         assert client.ask(api_versions.ApiVersionsRequest()).error_code == 0
-        [connection] = place.listener._connections.values()
+        [connection] = place.listener.connections.by_route.values()
         assert connection.transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) != 0
 
 
@@ -125,21 +125,21 @@ def test_a_length_is_believed_only_as_far_as_bytes_have_come() -> None:
         clients = [stack.enter_context(place.client()) for _ in range(20)]
         for client in clients:
             client.send((100 * MIB).to_bytes(4) + bytes(100))
-        assert soon(lambda: place.listener.buffered == 20 * MIB), "and not two gigabytes"
+        assert soon(lambda: place.listener.state.budget.buffered == 20 * MIB), "and not two gigabytes"
         assert place.serves()
         for client in clients:
             client.socket.close()
-        assert soon(lambda: place.listener.buffered == 0)
+        assert soon(lambda: place.listener.state.budget.buffered == 0)
 
 
 def test_frames_beyond_the_budget_wait_until_there_is_room() -> None:
     with opened(queued_max_request_bytes=2 * MIB - 1) as place, place.client() as first, place.client() as second:
         for client in (first, second):
             client.send((MIB + 1000).to_bytes(4) + bytes(100))
-        assert soon(lambda: place.listener.full)
+        assert soon(lambda: place.listener.state.budget.full)
         with place.client() as third:
             header = third.tell(produce_request("t", batch(bytes(900_000))))
-            assert soon(lambda: len(place.listener.starved) == 1)
+            assert soon(lambda: len(place.listener.state.budget.starved) == 1)
             assert place.serves(), "small requests are served meanwhile"
             first.socket.close()
             assert third.hear(header).responses[0].partition_responses[0].base_offset == 7
@@ -150,7 +150,7 @@ def test_a_frame_that_grows_beyond_the_budget_costs_its_connection() -> None:
         with pytest.raises((ConnectionError, TimeoutError)):
             greedy.send((90 * MIB).to_bytes(4) + bytes(90 * MIB))
         assert place.counts("over_budget")
-        assert soon(lambda: place.listener.buffered == 0)
+        assert soon(lambda: place.listener.state.budget.buffered == 0)
         assert place.serves()
 
 
@@ -159,14 +159,14 @@ def test_who_does_not_read_its_replies_has_its_next_request_wait() -> None:
     with opened(broker) as place, place.client() as deaf:
         for _ in range(12):
             deaf.tell(fetch_request())
-        assert soon(lambda: place.listener.unread_bytes > WRITE_AHEAD)
-        assert place.listener.unread_bytes < 5 * MIB, "one reply, and not twelve"
+        assert soon(lambda: place.listener.state.budget.unread_bytes > WRITE_AHEAD)
+        assert place.listener.state.budget.unread_bytes < 5 * MIB, "one reply, and not twelve"
         assert place.serves()
         assert broker.heard.qsize() < 8
         for number in range(1, 13):
             deaf.correlation = number
             assert len(deaf.frame()) > 4 * MIB
-        assert soon(lambda: place.listener.unread_bytes == 0)
+        assert soon(lambda: place.listener.state.budget.unread_bytes == 0)
 
 
 def test_who_sends_ahead_is_read_no_further() -> None:
@@ -178,7 +178,7 @@ def test_who_sends_ahead_is_read_no_further() -> None:
         frames = b"".join(write_request(Header(APIS[0], 9, 1, "me"), produce_request("t", batch(bytes(100_000))))) * 500
         with pytest.raises(TimeoutError):
             eager.send(frames)
-        assert place.listener.buffered < READ_AHEAD_BYTES + 4 * MIB
+        assert place.listener.state.budget.buffered < READ_AHEAD_BYTES + 4 * MIB
         assert other.ask(api_versions.ApiVersionsRequest()).error_code == 0
 
 
@@ -191,7 +191,7 @@ def test_a_request_that_cannot_be_translated_costs_its_connection_and_leaves_a_t
     with opened(broker) as place, place.client() as client, place.client() as other:
         client.tell(fetch_request())
         assert client.is_closed()
-        assert place.listener.counters.failed == 1
+        assert place.listener.state.counters.failed == 1
         assert any("AssertionError: Fetch expected Consumed, found OffsetsFound" in line for line in place.log)
         assert other.ask(api_versions.ApiVersionsRequest()).error_code == 0
 
@@ -215,10 +215,10 @@ def test_an_answer_for_a_client_that_has_left_is_dropped() -> None:
             client.tell(fetch_request())
             sender, message = silent.hear_only(Consume)
         assert isinstance(message, Consume)
-        assert soon(lambda: place.running.look(lambda ctx: len(place.listener._connections)) == 0)
+        assert soon(lambda: place.running.look(lambda ctx: len(place.listener.connections.by_route)) == 0)
         place.running.say(sender, Consumed(message.id, []))
         assert place.running.look(lambda ctx: place.listener.pending) is False
-        assert place.listener.counters.failed == 0
+        assert place.listener.state.counters.failed == 0
 
 
 # --- At the last byte

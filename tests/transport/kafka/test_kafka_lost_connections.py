@@ -14,6 +14,7 @@ from barnabas.transport.kafka.connection import Connection
 from barnabas.transport.kafka.limits import WRITE_AHEAD
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import uuid_of
+from barnabas.transport.kafka.socket_listener import _SocketProtocol
 from support.kafka_client import KafkaClient
 from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened, soon
 
@@ -45,14 +46,14 @@ def small_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the socket buffers small. The loop asks for more data only when it has sent everything, so the next write
     goes to the socket at once and may fail at once.
     """
-    made = Connection.connection_made
+    made = _SocketProtocol.connection_made
 
-    def connection_made(connection: Connection, transport: asyncio.Transport) -> None:
+    def connection_made(connection: _SocketProtocol, transport: asyncio.Transport) -> None:
         made(connection, transport)
         transport.set_write_buffer_limits(high=WRITE_AHEAD, low=0)
         transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 64 << 10)
 
-    monkeypatch.setattr(Connection, "connection_made", connection_made)
+    monkeypatch.setattr(_SocketProtocol, "connection_made", connection_made)
 
 
 def test_clients_that_vanish_while_they_are_answered_end_only_their_connections(loop: str, broker: StandIn) -> None:
@@ -66,7 +67,7 @@ def test_clients_that_vanish_while_they_are_answered_end_only_their_connections(
             client.socket.close()
         assert place.running.ended is None
         assert place.serves()
-        assert soon(lambda: place.listener.unread_bytes == 0), "nothing is owed to a client that has gone"
+        assert soon(lambda: place.listener.state.budget.unread_bytes == 0), "nothing is owed to a client that has gone"
 
 
 def test_a_connection_may_break_in_the_moment_in_which_its_client_reads_on(
@@ -76,7 +77,6 @@ def test_a_connection_may_break_in_the_moment_in_which_its_client_reads_on(
     resumed = Connection.resume_writing
 
     def broken(connection: Connection) -> None:
-        assert connection.transport is not None
         with socket.socket(fileno=os.dup(connection.transport.get_extra_info("socket").fileno())) as same:
             same.shutdown(socket.SHUT_WR)
         resumed(connection)
@@ -86,13 +86,13 @@ def test_a_connection_may_break_in_the_moment_in_which_its_client_reads_on(
         with ask_for_much(place) as client:
             read(client, ANSWER)
         assert place.serves()
-        assert soon(lambda: place.listener.unread_bytes == 0)
+        assert soon(lambda: place.listener.state.budget.unread_bytes == 0)
 
 
 def test_a_connection_that_is_to_end_once_its_client_has_read_all_ends_once(loop: str, broker: StandIn) -> None:
     with opened(broker) as place, ask_for_much(place) as client:
-        assert soon(lambda: place.listener.unread_bytes > 0)
-        [connection] = place.listener._connections.values()
+        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
+        [connection] = place.listener.connections.by_route.values()
         place.running.do(lambda ctx: connection.close())
         client.frame()
         assert client.is_closed()

@@ -10,6 +10,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.apis.produce import produce
+from barnabas.transport.kafka.client_session import ClientSession
 from barnabas.transport.kafka.codec import Header, read_header, read_request, write_request
 from barnabas.transport.kafka.metadata_view import MetadataView
 from barnabas.transport.kafka.refusal_log import RefusalLog
@@ -21,7 +22,10 @@ NAMES = ["t", "orders", "x" * 126]
 
 
 class Listener:
+    """Stands for the dispatcher and its state."""
+
     def __init__(self):
+        self.state = self
         topics = {name: SimpleNamespace(id=name, partitions=3) for name in [*NAMES, "x" * 127, "__consumer_offsets"]}
         image = SimpleNamespace(topic=topics.get, partitions={("t", 0)}, brokers={})
         self.view = MetadataView(SimpleNamespace(image=image), 1, "cluster", "PLAINTEXT")
@@ -48,11 +52,11 @@ def usual(random, size):
 def compare(frame, random):
     """Return whether the short path takes the frame. If so, the general path must do the same."""
     ours, theirs = Listener(), Listener()
-    short = short_produce(ours, "route", 5, memoryview(frame))
+    short = short_produce(ours, ClientSession("route"), 5, memoryview(frame))
     if short is None:
         return False
     header, reader = read_header(memoryview(frame))
-    general = RequestContext(theirs, "route", 5, header)
+    general = RequestContext(theirs, ClientSession("route"), 5, header)
     general.coroutine = produce(read_request(header, reader), general)
     with pytest.raises(Unfinished):
         general.resume(None)
@@ -104,4 +108,4 @@ def test_only_the_producer_of_a_refused_batch_loses_the_short_path():
     listener = Listener()
     listener.refused.refused(("t", 0), records(producer=7), 0)
     frames = [memoryview(frame_of(produce_request("t", records(producer=producer)))) for producer in (7, 8)]
-    assert [short_produce(listener, "route", 1, frame) is None for frame in frames] == [True, False]
+    assert [short_produce(listener, ClientSession("route"), 1, frame) is None for frame in frames] == [True, False]

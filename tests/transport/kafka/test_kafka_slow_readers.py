@@ -57,10 +57,10 @@ def test_a_client_that_pauses_gets_its_whole_answer(loop: str) -> None:
     whole = bytes(log.read(0, 1 << 30, limit=log.end))
     with opened(StandIn(log=log), stuck_ms=200, sweep_ms=20) as place, slow(place.listener.address) as client:
         header = client.tell(fetch_request())
-        assert soon(lambda: place.listener.unread_bytes > 0)
+        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
         is_over(place)
         assert records(client, header) == whole
-        assert soon(lambda: place.listener.unread_bytes == 0)
+        assert soon(lambda: place.listener.state.budget.unread_bytes == 0)
         assert place.serves()
 
 
@@ -68,7 +68,7 @@ def test_an_answer_that_is_not_read_costs_a_piece_of_memory(loop: str) -> None:
     with opened(StandIn(log=filled_log(4 * ANSWER))) as place, ExitStack() as stack:
         for _ in range(10):
             stack.enter_context(slow(place.listener.address)).tell(fetch_request())
-        connections = place.listener._connections
+        connections = place.listener.connections.by_route
         assert soon(lambda: sum(connection.blocked > 0 for connection in [*connections.values()]) == 10)
         assert max(connection.blocked for connection in connections.values()) <= MIB
         assert place.serves()
@@ -76,23 +76,23 @@ def test_an_answer_that_is_not_read_costs_a_piece_of_memory(loop: str) -> None:
 
 def test_more_is_read_at_once_while_few_clients_are_slow(loop: str) -> None:
     with opened(StandIn(record_bytes=3 * ANSWER)) as place:
-        assert place.listener.read_at_once == 4 * MIB
+        assert place.listener.state.budget.read_at_once == 4 * MIB
         with slow(place.listener.address) as client:
             client.tell(fetch_request())
-            assert soon(lambda: place.listener.unread_bytes > 16 * MIB)
-            assert place.listener.read_at_once == MIB
-        assert soon(lambda: place.listener.read_at_once == 4 * MIB)
+            assert soon(lambda: place.listener.state.budget.unread_bytes > 16 * MIB)
+            assert place.listener.state.budget.read_at_once == MIB
+        assert soon(lambda: place.listener.state.budget.read_at_once == 4 * MIB)
 
 
 def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: str) -> None:
     log = filled_log(4 * ANSWER)
     whole = bytes(log.read(0, 1 << 30, limit=log.end))
     with opened(StandIn(log=log), queued_max_response_bytes=1) as place, ExitStack() as stack:
-        before = (place.listener.piece, place.listener.read_at_once)
+        before = (place.listener.state.budget.piece, place.listener.state.budget.read_at_once)
         clients = [stack.enter_context(slow(place.listener.address)) for _ in range(5)]
         headers = [client.tell(fetch_request()) for client in clients]
-        assert soon(lambda: place.listener.unread_bytes > 0)
-        assert max(place.listener.piece, place.listener.read_at_once) < min(before)
+        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
+        assert max(place.listener.state.budget.piece, place.listener.state.budget.read_at_once) < min(before)
         assert [records(client, header) == whole for client, header in zip(clients, headers, strict=True)] == [True] * 5
 
 
@@ -102,7 +102,7 @@ def test_an_answer_that_nobody_reads_ends_with_the_idle_time(loop: str) -> None:
     with opened(broker, connections_max_idle_ms=300, sweep_ms=20) as place, slow(place.listener.address) as client:
         client.tell(fetch_request())
         assert place.counts("idle")
-        assert soon(lambda: (place.listener.unread_bytes, len(place.listener._connections)) == (0, 0))
+        assert soon(lambda: not place.listener.state.budget.unread_bytes and not place.listener.connections.by_route)
 
 
 def test_damage_ends_the_connection_before_the_answer_is_complete_and_the_broker_hears_of_it(loop: str) -> None:
@@ -110,7 +110,7 @@ def test_damage_ends_the_connection_before_the_answer_is_complete_and_the_broker
     broker = StandIn(log=log)
     with opened(broker) as place, slow(place.listener.address) as client:
         client.tell(fetch_request())
-        assert soon(lambda: place.listener.unread_bytes > 0)
+        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
 
         def damage(ctx: object) -> None:
             assert isinstance(log.disk, MemoryDisk)
@@ -123,7 +123,7 @@ def test_damage_ends_the_connection_before_the_answer_is_complete_and_the_broker
         assert 0 < received < log.bytes_in
         _, told = broker.hear_only(CheckRecords)
         assert told == CheckRecords("t-0", log.end - 1)
-        assert place.listener.counters.unreadable == 1
+        assert place.listener.state.counters.unreadable == 1
         assert place.serves()
 
 

@@ -27,6 +27,7 @@ from ....actors.messages.admin import (
     ConfigSynonym,
     DescribeConfigs,
 )
+from ..gateway import CommandOutcome, forward
 from ..limits import Limits
 from ..messages import alter_configs as old
 from ..messages import incremental_alter_configs as new
@@ -40,7 +41,7 @@ from ..messages.describe_configs import (
     DescribeConfigsSynonym,
 )
 from ..messages.incremental_alter_configs import IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse
-from ..request_context import CommandOutcome, RequestContext
+from ..request_context import RequestContext
 from .topics import SEEN_MS, said
 
 TIMEOUT_MS = 30_000
@@ -230,7 +231,7 @@ async def _alter(
     for altered in changes:
         altered.repeated = times[altered.kind, altered.name] > 1
     asked = [altered for altered in changes if altered.refusal is None]
-    outcomes = await context.commands([_command(altered, validate_only, replace) for altered in asked])
+    outcomes = await forward(context, [_command(altered, validate_only, replace) for altered in asked])
     # Tools describe the configs right after the change, often at this broker.
     end = max((each.answer.offset for each in outcomes if isinstance(each.answer, AdminDone)), default=0)
     await context.until(lambda: context.view.image.end >= end, SEEN_MS)

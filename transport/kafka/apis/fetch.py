@@ -88,12 +88,14 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
     answers: list[ConsumedPartition] = []
     if parts:
         wait = 0 if failed or request.min_bytes <= 0 else max(0, request.max_wait_ms)
-        omitted = context.listener.omitted_by(context.route)
+        omitted = context.session.omitted
         shortened = omitted.wait_ms(parts, wait, context.listener.now)
         if request.min_bytes == 1:  # a client that asks for more prefers large responses to early ones
             wait = shortened
         most = max(0, min(request.max_bytes, context.listener.limits.fetch_max_bytes))
-        consume = ConsumePartly(context.number, wait, request.min_bytes, most, parts, context.listener.read_at_once)
+        consume = ConsumePartly(
+            context.number, wait, request.min_bytes, most, parts, context.listener.budget.read_at_once
+        )
         if offsets_topic is None:
             answers = (await context.ask(BROKER, consume, Consumed)).partitions
         else:

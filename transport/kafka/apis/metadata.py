@@ -23,6 +23,7 @@ from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ....actors.metadata.state import PartitionState, TopicState
 from ..authorized_operations import CLUSTER_OPERATIONS, TOPIC_OPERATIONS
 from ..failed_brokers import DOUBT_MS
+from ..gateway import CommandOutcome, forward
 from ..messages.describe_cluster import DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse
 from ..messages.describe_topic_partitions import (
     CursorResponse,
@@ -40,7 +41,7 @@ from ..messages.metadata import (
     MetadataResponseTopic,
 )
 from ..metadata_view import MetadataView, ReachableBrokers, uuid_of
-from ..request_context import CommandOutcome, RequestContext
+from ..request_context import RequestContext
 from ..wire import NO_UUID
 from .partition_errors import partition_error
 
@@ -127,7 +128,7 @@ async def _create_missing(request: MetadataRequest, context: RequestContext) -> 
     wanted = [name for name in missing if not name_problem(name) and name not in INTERNAL_TOPICS]
     refusals.update(dict.fromkeys(wanted, ErrorCode.LEADER_NOT_AVAILABLE))
     making = wanted[:CREATED_AT_ONCE]
-    outcomes = await context.commands([partial(_make, name) for name in making])
+    outcomes = await forward(context, [partial(_make, name) for name in making])
     for name, outcome in zip(making, outcomes, strict=True):
         refusals[name] = _why_not(outcome)
     return refusals

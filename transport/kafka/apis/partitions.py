@@ -19,6 +19,7 @@ from ....actors.messages.admin import (
     Reassign,
     ReassignmentsListed,
 )
+from ..gateway import CommandOutcome, forward
 from ..messages.alter_partition_reassignments import (
     AlterPartitionReassignmentsRequest,
     AlterPartitionReassignmentsResponse,
@@ -43,7 +44,7 @@ from ..messages.list_partition_reassignments import (
     OngoingPartitionReassignment,
     OngoingTopicReassignment,
 )
-from ..request_context import BROKER, CommandOutcome, RequestContext
+from ..request_context import BROKER, RequestContext
 from .topics import NAMED_TWICE, said
 
 PREFERRED, UNCLEAN = 0, 1
@@ -56,7 +57,7 @@ async def create_partitions(request: CreatePartitionsRequest, context: RequestCo
     times = Counter(topic.name for topic in request.topics)
     results = [CreatePartitionsTopicResult(name, *NAMED_TWICE) for name in times if times[name] > 1]
     growing = [topic for topic in request.topics if times[topic.name] == 1]
-    outcomes = await context.commands([partial(_grow, topic, request) for topic in growing])
+    outcomes = await forward(context, [partial(_grow, topic, request) for topic in growing])
     for topic, outcome in zip(growing, outcomes, strict=True):
         error, sentence = (ErrorCode.NONE, None) if outcome.failure is None else said(outcome.failure)
         results.append(CreatePartitionsTopicResult(topic.name, error, sentence))
@@ -85,7 +86,7 @@ async def elect_leaders(request: ElectLeadersRequest, context: RequestContext) -
     named = request.topic_partitions
     places = None if named is None else [(t.topic, index) for t in named for index in t.partitions]
     wanted = partial(ElectLeaders, partitions=places, unclean=request.election_type == UNCLEAN)
-    [outcome] = await context.commands([lambda token: _ask("leaders", wanted, request.timeout_ms, token)])
+    [outcome] = await forward(context, [lambda token: _ask("leaders", wanted, request.timeout_ms, token)])
     if outcome.failure is not None:
         return _no_election(request, *said(outcome.failure))
     told = _outcomes(outcome)
@@ -116,7 +117,7 @@ async def alter_partition_reassignments(
         for asked in topic.partitions
     ]
     wanted = partial(Reassign, targets=targets)
-    [outcome] = await context.commands([lambda token: _ask("replicas", wanted, request.timeout_ms, token)])
+    [outcome] = await forward(context, [lambda token: _ask("replicas", wanted, request.timeout_ms, token)])
     if outcome.failure is not None:
         error, sentence = said(outcome.failure)
         return AlterPartitionReassignmentsResponse(error_code=error, error_message=sentence)

@@ -11,6 +11,7 @@ from ....actors.errors import ErrorCode
 from ....actors.messages.admin import AdminDone, CreateTopic, DeleteTopics
 from ....actors.messages.envelope import TopicId
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
+from ..gateway import CommandOutcome, forward
 from ..messages.create_topics import (
     CreatableTopic,
     CreatableTopicConfigs,
@@ -20,7 +21,7 @@ from ..messages.create_topics import (
 )
 from ..messages.delete_topics import DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse
 from ..metadata_view import MetadataView, uuid_of
-from ..request_context import CommandOutcome, RequestContext
+from ..request_context import RequestContext
 from ..wire import NO_UUID
 
 SEEN_MS = 1_000
@@ -40,7 +41,7 @@ async def create_topics(request: CreateTopicsRequest, context: RequestContext) -
     times = Counter(topic.name for topic in request.topics)
     results = {topic.name: _refused(topic, times[topic.name]) for topic in request.topics}
     making = [topic for topic in request.topics if results[topic.name] is None]
-    outcomes = await context.commands([partial(_make, topic, request) for topic in making])
+    outcomes = await forward(context, [partial(_make, topic, request) for topic in making])
     for topic, outcome in zip(making, outcomes, strict=True):
         results[topic.name] = _made(topic, outcome, context.view)
     return CreateTopicsResponse(topics=[result for result in results.values() if result is not None])
@@ -155,7 +156,7 @@ async def _delete(names: list[str], timeout_ms: int, context: RequestContext) ->
     """
     known = [topic for name in names if name not in INTERNAL_TOPICS and (topic := context.view.topic(name))]
     groups = [known[at : at + DELETED_AT_ONCE] for at in range(0, len(known), DELETED_AT_ONCE)]
-    together = await context.commands([partial(_drop_all, [t.id for t in group], timeout_ms) for group in groups])
+    together = await forward(context, [partial(_drop_all, [t.id for t in group], timeout_ms) for group in groups])
     outcomes = {
         topic.name: outcome._replace(topic_id=topic.id)
         for group, outcome in zip(groups, together, strict=True)
@@ -163,7 +164,7 @@ async def _delete(names: list[str], timeout_ms: int, context: RequestContext) ->
         for topic in group
     }
     rest = [name for name in names if name not in outcomes]
-    outcomes.update(zip(rest, await context.commands([partial(_drop, name, timeout_ms) for name in rest]), strict=True))
+    outcomes.update(zip(rest, await forward(context, [partial(_drop, name, timeout_ms) for name in rest]), strict=True))
     return [outcomes[name] for name in names]
 
 

@@ -42,7 +42,7 @@ class Interceptor:
         whole = narrowed(Subject(), request, "group", self._topic_name)
         named = list(subjects(request, levels_of(context.header.api, context.version), whole, self._topic_name))
         name, rule = self._claim(request, context, named)
-        self._log.write(self._entry(request, context, connection, named, rule))
+        self._log.write(self._entry(request, context, named, rule))
         early_ms = rule.delay_ms if rule is not None and rule.when == "received" else 0
         if early_ms or connection in self._held:
             await self._hold(name, early_ms, context, connection)
@@ -109,19 +109,12 @@ class Interceptor:
         topic = self._view.topic_by_uuid(topic_id)
         return None if topic is None else topic.name
 
-    def _entry(
-        self,
-        request: Schema,
-        context: RequestContext,
-        connection: Connection,
-        named: list[Subject],
-        rule: FaultRule | None,
-    ) -> Request:
-        peer = connection.transport and connection.transport.get_extra_info("peername")
+    def _entry(self, request: Schema, context: RequestContext, named: list[Subject], rule: FaultRule | None) -> Request:
+        session = context.session
         return Request(
             time=time.time(),
             node=self._node,
-            connection=f"{peer[0]}:{peer[1]}" if peer else "",
+            connection=f"{session.host}:{session.port}" if session.host else "",
             api=context.header.api.name,
             version=context.version,
             client_id=context.client,

@@ -1,0 +1,222 @@
+"""Runs the requests of all connections, one step at a time.
+
+Connections take turns. In its step a connection does the first of these things that it can do, and then goes to the end
+of the line: it gives an actor a message, it continues a handler with an answer, or it begins its next request. So a
+request with thousands of messages or answers delays another connection by one step at a time. And a request begins only
+when the earlier ones of its connection have passed on their messages, which keeps the batches of a producer in order.
+
+An exception in an actor ends the node, as always. An exception in a handler closes only the connection of its request,
+and is logged and counted.
+"""
+
+from __future__ import annotations
+
+import struct
+import traceback
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple
+
+from ...actors.kernel import Incarnation, Message, Millis
+from ...actors.messages.envelope import VERSION, Envelope
+from .api_keys import API_VERSIONS
+from .apis.versions import unsupported_version
+from .codec import UnknownApi, read_header, read_request
+from .connection import LONG_POLLS, Connection
+from .connection_table import ConnectionTable
+from .event_loop import Cancellable, NodeInputs
+from .listener_state import ListenerState
+from .request_context import BROKER, Rejected, RequestContext, Unfinished
+from .short_produce import ShortProduce, short_produce
+from .supported_apis import SERVED_VERSIONS, handler_of
+from .wire import Malformed
+
+if TYPE_CHECKING:  # only clusters that allow faults load it
+    from .faults.interceptor import Interceptor
+
+_ANY = Incarnation(0)
+_START = struct.Struct(">hhi")  # API key, version, correlation id
+
+
+class _Watch(NamedTuple):
+    """A condition that a request waits for, and its deadline."""
+
+    true: Callable[[], bool]
+    deadline: Cancellable
+
+
+class Dispatcher:
+    """Connects the handlers of requests with the actors of the node."""
+
+    def __init__(self, state: ListenerState, connections: ConnectionTable) -> None:
+        self.state = state
+        self.interceptor: Interceptor | None = None  # None: the cluster does not allow faults
+        self.watching: dict[RequestContext, _Watch] = {}
+        self._connections = connections
+        self._number = 0  # of the last request
+
+    def step(self, node: NodeInputs, now: Millis, wall: Millis) -> str:
+        """Let the next connection take its turn, with at most one input for the node. Returns the name of the work."""
+        connection = self._connections.turns.popleft()
+        route, what = connection.session.route, "nothing"
+        if not connection.messages:
+            if connection.answers:
+                context, answer = connection.answers.popleft()
+                self._resume(connection, context, answer)
+                what = context.header.api.name
+            elif connection.may_begin():
+                what = self._begin(connection)
+            elif connection.lost and not connection.exchanges:
+                if connection.unreadable is None:  # it stays `waiting`, and so gets no further turn
+                    if self._connections.by_route.pop(route, None) is not None:
+                        node.route_gone(route, now, wall)
+                    return "the end of a connection"
+                check, connection.unreadable = connection.unreadable, None
+                node.tell(BROKER, check, now, wall)
+                what = "records that could not be read"
+        if connection.messages:
+            context, actor, message = connection.messages.popleft()
+            node.deliver(Envelope(VERSION, f"{route}/{context.number}", _ANY, actor, _ANY, message), route, now, wall)
+            what = context.header.api.name
+        connection.waiting = False
+        connection.more(wake=False)
+        if self.state.budget.starved:
+            self.state.budget.resume_starved()
+        return what
+
+    def reply(self, to: str, envelope: Envelope) -> None:
+        """Give the answer of an actor to its request. `to` is the route of the connection, and the envelope has the
+        number of the request.
+        """
+        connection = self._connections.by_route.get(to)
+        if connection is None:
+            return
+        number = int(envelope.to)
+        for context in connection.exchanges:
+            if context.number == number:
+                if type(context) is ShortProduce:
+                    self._resume(connection, context, envelope.body)
+                    if not connection.exchanges:  # no other response could share the write
+                        self._connections.replying.pop(connection, None)
+                        self._connections.guarded(connection, connection.flush)
+                        return
+                else:
+                    connection.answers.append((context, envelope.body))
+                connection.more(wake=False)
+                return
+
+    def finish(self) -> None:
+        """Give the handlers the answers that have arrived, because the node takes no more steps."""
+        for connection in self._connections.by_route.values():
+            while connection.answers:
+                self._resume(connection, *connection.answers.popleft())
+
+    # --- Requests ---
+
+    def _begin(self, connection: Connection) -> str:
+        """Begin the next request of a connection. Returns its name."""
+        frame = connection.next_frame()
+        try:
+            if not self._admit(connection, frame):
+                return "a request that is not handled"
+            self._number += 1
+            if self.interceptor is None and (short := short_produce(self, connection.session, self._number, frame)):
+                connection.exchanges.append(short)
+                connection.messages.append((short, BROKER, short.message))
+                return "Produce"
+            header, reader = read_header(frame)
+            run, request = handler_of(header), read_request(header, reader)
+        except Malformed as error:
+            self._refuse(connection, "malformed", str(error))
+            return "a malformed request"
+        except Exception:  # noqa: BLE001  # no request may cost more than its connection
+            self._failed(connection, "a request")
+            return "a request that could not be read"
+        context = RequestContext(self, connection.session, self._number, header)
+        if self.interceptor is None:
+            context.coroutine = run(request, context)
+        else:
+            context.coroutine = self.interceptor.handle(run, request, context, connection)
+        connection.exchanges.append(context)
+        self._resume(connection, context, None)
+        return header.api.name
+
+    def _admit(self, connection: Connection, frame: memoryview) -> bool:
+        """Decide whether a request is handled. Every request passes here, before it takes the short or the general
+        path.
+        """
+        self.state.counters.requests += 1
+        key, version, correlation = _START.unpack_from(frame)
+        if version in SERVED_VERSIONS.get(key, ()):
+            return not (connection.lost and key in LONG_POLLS)
+        unknown = UnknownApi(key, version, correlation)
+        if key == API_VERSIONS:
+            connection.send(unsupported_version(unknown))  # the only error response that every client can read
+        else:
+            self._refuse(connection, "unknown", str(unknown))
+        return False
+
+    def _resume(self, connection: Connection, context: RequestContext, answer: object) -> None:
+        """Continue a handler. If it returns, send the responses that are complete, in the order of the requests."""
+        if context.done:
+            return
+        try:
+            context.parts = context.resume(answer)
+        except Unfinished:
+            return
+        except Rejected as rejected:
+            self._refuse(connection, "rejected", str(rejected))
+        except Exception:  # noqa: BLE001  # no request may cost more than its connection
+            self._failed(connection, f"{context.header.api.name} version {context.version}")
+        context.done = True
+        exchanges, counters = connection.exchanges, self.state.counters
+        while exchanges and exchanges[0].done:
+            if parts := exchanges.popleft().parts:
+                counters.responses += 1
+                counters.bytes_out += connection.send(parts)
+
+    def _failed(self, connection: Connection, what: str) -> None:
+        self.state.log(f"{what}: {traceback.format_exc().rstrip()}")
+        self._refuse(connection, "failed", f"{what} could not be translated")
+
+    def _refuse(self, connection: Connection, count: str, why: str) -> None:
+        """Close a connection because of one request, and drop the later ones."""
+        connection.drop_frames()
+        self._connections.cut(connection, count, why)
+
+    # --- For `RequestContext` ---
+
+    def said(self, context: RequestContext, actor: str, message: Message) -> None:
+        self._connections.by_route[context.session.route].messages.append((context, actor, message))
+
+    def yielded(self, context: RequestContext) -> None:
+        self._connections.by_route[context.session.route].answers.appendleft((context, None))
+
+    def answered(self, context: RequestContext, answer: object) -> None:
+        connection = self._connections.by_route.get(context.session.route)
+        if connection is not None:
+            connection.answers.append((context, answer))
+            connection.more(wake=False)
+
+    def watch(self, context: RequestContext, true: Callable[[], bool], timeout_ms: int) -> None:
+        deadline = self.state.scheduler.call_later(timeout_ms / 1000, lambda: self._wake(context))
+        self.watching[context] = _Watch(true, deadline)
+
+    def unwatch(self, context: RequestContext) -> None:
+        watch = self.watching.pop(context, None)
+        if watch is not None:
+            watch.deadline.cancel()
+
+    def check_watches(self) -> None:
+        """Continue the requests whose conditions hold now."""
+        for context, watch in [*self.watching.items()]:
+            try:
+                if not watch.true():
+                    continue
+            except Exception:  # noqa: BLE001  # `until` tests the condition again, and so its request fails
+                pass
+            self._wake(context)
+
+    def _wake(self, context: RequestContext) -> None:
+        self.unwatch(context)
+        self.answered(context, None)
+        self.state.wake()

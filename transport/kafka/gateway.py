@@ -1,0 +1,73 @@
+"""Sends the admin commands of a request to the controller, and returns their outcomes to this request.
+
+The actor `gateway` (`ForwardingAdmin`) runs the commands. It reports through callbacks, not with messages, so the token
+of each command names its request.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from ...actors.clients.commands import ClientCommand, Failure
+from ...actors.kernel import Message
+from ...actors.messages.describe_cluster import Described
+from ...actors.messages.envelope import TopicId
+from .request_context import RequestContext
+
+GATEWAY = "gateway"
+NO_TOPIC = TopicId("")
+
+
+class CommandOutcome(NamedTuple):
+    """The result of a request's admin command: a `failure`, an answer, or the id of a topic."""
+
+    number: int  # the number of the command within its request
+    failure: Failure | None = None
+    answer: Message | None = None
+    topic_id: TopicId = NO_TOPIC
+
+
+class _Ticket(NamedTuple):
+    context: RequestContext
+    number: int
+
+
+async def forward(context: RequestContext, make: Sequence[Callable[[object], ClientCommand]]) -> list[CommandOutcome]:
+    """Run admin commands. Each command is made with its token. Returns the outcomes in the order of the commands."""
+    for number, command in enumerate(make):
+        context.tell(GATEWAY, command(_Ticket(context, number)))
+    outcomes: dict[int, CommandOutcome] = {}
+    while len(outcomes) < len(make):
+        outcome = await context.answer(CommandOutcome)
+        outcomes[outcome.number] = outcome
+    return [outcomes[number] for number in range(len(make))]
+
+
+class ForwardingCallbacks:
+    """Passes the outcomes of admin commands to the requests that sent them."""
+
+    def done(self, token: object, topic_id: TopicId) -> None:
+        _report(token, topic_id=topic_id)
+
+    def deleted(self, token: object, starts: dict[int, int]) -> None:
+        _report(token)
+
+    def described(self, token: object, description: Described) -> None:
+        _report(token, answer=description)
+
+    def answered(self, token: object, answer: Message) -> None:
+        _report(token, answer=answer)
+
+    def failed(self, token: object, failure: Failure) -> None:
+        _report(token, failure)
+
+    def closed(self) -> None:
+        """Does nothing, because this `ForwardingAdmin` is never closed."""
+
+
+def _report(
+    token: object, failure: Failure | None = None, answer: Message | None = None, topic_id: TopicId = NO_TOPIC
+) -> None:
+    assert isinstance(token, _Ticket), "each token at the gateway is the ticket of a request"
+    token.context.answered(CommandOutcome(token.number, failure, answer, topic_id))
