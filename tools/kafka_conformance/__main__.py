@@ -2,6 +2,7 @@
 
     python tools/kafka_conformance             # compares with the recorded answers of Kafka; needs no Java
     python tools/kafka_conformance Fetch       # only these APIs
+    python tools/kafka_conformance --cluster   # asks a broker that is neither controller nor coordinator
     python tools/kafka_conformance --record    # starts Apache Kafka and records its answers first
 
 The check covers each API and version that Barnabas advertises. It fails if it finds a difference that
@@ -13,7 +14,8 @@ import re
 import sys
 import tomllib
 from collections import defaultdict
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import cluster_cases
@@ -22,28 +24,61 @@ import record_cases
 import topic_cases
 from answers import Answers, comparable, differences, load, save
 from msgspec.structs import replace
-from scene import REQUIRED, Scene
+from scene import COORDINATED, REQUIRED, VALID, Scene
 
 from barnabas import Cluster
-from barnabas.actors.metadata.internal_topics import internal_topic
+from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, internal_topic
 from barnabas.bench.apache_kafka import VERSION, ApacheKafka, KafkaUnavailable
-from barnabas.cluster.config.loading import local
+from barnabas.cluster.config import ClusterConfig, local
+from barnabas.cluster.config import load as load_config
+from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
 
+NOT_COORDINATOR = 16
 HERE = Path(__file__).resolve().parent
 CASES = vars(cluster_cases) | vars(group_cases) | vars(record_cases) | vars(topic_cases)
 
 
-def ask_all(address: str, apis: list[AdvertisedApi]) -> Answers:
-    """Send every case of these APIs, in every version, to a cluster of one broker."""
+@contextmanager
+def one_node() -> Iterator[tuple[str, str]]:
+    """Run one node. Yield the address of broker 1, and that of the coordinator."""
+    with _started(local(1)) as cluster:
+        yield cluster.kafka, cluster.kafka
+
+
+@contextmanager
+def six_nodes() -> Iterator[tuple[str, str]]:
+    """Run three brokers and three controllers, with all groups at broker 2. Yield the addresses of brokers 1 and 2."""
+    config = load_config(CONFIGS / "separate-controllers.toml")
+    with _started(replace(config, topic_defaults=replace(config.topic_defaults, replication=1))) as cluster:
+        first, second, _ = cluster.kafka.split(",")
+        with closing(Scene(first, second)) as scene:
+            scene.until(lambda found: not found.coordinators[0].error_code, "FindCoordinator", coordinator_keys=["g"])
+            partitions = range(internal_topic(GROUP_OFFSETS).partitions)
+            cluster.admin().reassign({(GROUP_OFFSETS, index): [2, 3] for index in partitions})
+            scene.until(lambda found: not found.topics, "ListPartitionReassignments", topics=None)
+            cluster.admin().elect_leaders()
+        yield first, second
+
+
+def _started(config: ClusterConfig) -> Cluster:
+    timing = replace(config.timing, broker_session_ms=120_000)  # a busy machine must not change the leader epochs
+    return Cluster(config=replace(config, timing=timing), isolation="thread")
+
+
+def ask_all(address: str, coordinator: str, apis: list[AdvertisedApi]) -> Answers:
+    """Send every case of these APIs, in every version."""
     answers: Answers = {}
-    with closing(Scene(address)) as scene:
+    with closing(Scene(address, coordinator)) as scene:
         scene.await_coordinator()
     for api in apis:
-        with closing(Scene(address)) as scene:
+        with closing(Scene(address, coordinator)) as scene:
             for version in range(api.least, api.newest + 1):
                 for case, fields in CASES[APIS[api.key].module](scene, version):
+                    if case == VALID and coordinator != address and api.name in COORDINATED - {"ListGroups"}:
+                        elsewhere = scene.ask_at(address, api.name, version, fields)
+                        assert f"error_code={NOT_COORDINATOR}" in repr(elsewhere), f"broker 1 answers {elsewhere}"
                     response = scene.ask(api.name, version, **fields) or "connection closed"
                     answers[api.name, case, version] = comparable(response, scene.prefix)
                 missing = [case for case in REQUIRED if (api.name, case, version) not in answers]
@@ -51,13 +86,14 @@ def ask_all(address: str, apis: list[AdvertisedApi]) -> Answers:
     return answers
 
 
-def problems(kafka: Answers, barnabas: Answers, *, complete: bool) -> list[str]:
+def problems(kafka: Answers, barnabas: Answers, *, complete: bool, cluster: bool) -> list[str]:
     """Return the differences without an explanation. For `complete` answers, add the explanations of nothing."""
     found: dict[str, list[int]] = defaultdict(list)
     for (api, case, version), answer in barnabas.items():
         for difference in differences(kafka.get((api, case, version), "not recorded"), answer):
             found[f"{api}, {case}, {difference}"].append(version)
-    known = tomllib.loads((HERE / "differences.toml").read_text())["difference"]
+    explained = tomllib.loads((HERE / "differences.toml").read_text())
+    known = explained["difference"] + (explained["topology"] if cluster else [])
     patterns = [re.compile(pattern) for difference in known for pattern in difference["patterns"]]
     lines = [f"{line} (versions {versions})" for line, versions in found.items()]
     new = [line for line in lines if not any(pattern.match(line) for pattern in patterns)]
@@ -68,6 +104,7 @@ def problems(kafka: Answers, barnabas: Answers, *, complete: bool) -> list[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("apis", nargs="*", metavar="API", help="the APIs to compare (default: all)")
+    parser.add_argument("--cluster", action="store_true", help="run three brokers and three separate controllers")
     parser.add_argument("--record", action="store_true", help="record Kafka's answers for all APIs first")
     parser.add_argument("--answers", type=Path, default=HERE / f"kafka-{VERSION}.jsonl", help="the recorded answers")
     arguments = parser.parse_args()
@@ -77,15 +114,15 @@ def main() -> int:
         try:
             partitions = str(internal_topic("__consumer_offsets").partitions)
             with ApacheKafka(properties={"offsets.topic.num.partitions": partitions}, heap="256M") as kafka:
-                save(ask_all(kafka.bootstrap, shown()), arguments.answers)
+                save(ask_all(kafka.bootstrap, kafka.bootstrap, shown()), arguments.answers)
         except KafkaUnavailable as error:
             parser.exit(1, f"{error}\n")
     apis = [api for api in shown() if api.name in arguments.apis or not arguments.apis]
-    config = local(1)
-    timing = replace(config.timing, broker_session_ms=120_000)  # a busy machine must not change the leader epochs
-    with Cluster(config=replace(config, timing=timing), isolation="thread") as cluster:
-        answers = ask_all(cluster.kafka, apis)
-    found = problems(load(arguments.answers), answers, complete=not arguments.apis)
+    with six_nodes() if arguments.cluster else one_node() as (address, coordinator):
+        answers = ask_all(address, coordinator, apis)
+    found = problems(
+        load(arguments.answers), answers, complete=not (arguments.apis or arguments.cluster), cluster=arguments.cluster
+    )
     versions = sum(api.newest - api.least + 1 for api in apis)
     print(*found, f"{len(answers)} requests, {len(apis)} APIs, {versions} versions: {len(found)} problems", sep="\n")
     return 1 if found else 0

@@ -24,31 +24,43 @@ TIMEOUT_MS = 15_000
 PREPARATION_S = 120
 UNKNOWN_ID = bytes(range(1, 17))
 
+COORDINATED = {
+    *("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "ConsumerGroupHeartbeat", "ConsumerGroupDescribe"),
+    *("DescribeGroups", "DeleteGroups", "ListGroups", "OffsetCommit", "OffsetFetch", "OffsetDelete"),
+}
+"""The APIs that clients send to the coordinator."""
+
 _hints = cache(get_type_hints)
 
 
 class Scene:
-    """A connection to a cluster of one broker. All names begin with `prefix`, so scenes do not disturb each other."""
+    """Connections to broker 1, which leads all topics of the scene, and to the coordinator of all groups. All names
+    begin with `prefix`, so scenes do not disturb each other.
+    """
 
-    def __init__(self, address: str) -> None:
-        self._address = address
-        self._connection = KafkaConnection(address)
+    def __init__(self, address: str, coordinator: str) -> None:
+        self._address, self._coordinator = address, coordinator
+        self._connections = {place: KafkaConnection(place) for place in {address, coordinator}}
         self._names = 0
         self.prefix = f"{PREFIX}{secrets.token_hex(4)}-"
         self.unknown = f"{self.prefix}unknown"
         self.now_ms = int(time.time() * 1000)
 
     def close(self) -> None:
-        self._connection.socket.close()
+        for connection in self._connections.values():
+            connection.socket.close()
 
     def ask(self, api: str, version: int = -1, /, **fields: object) -> Any:  # noqa: ANN401  # one class per API
         """Return the response, or None if the broker closes the connection instead."""
+        return self.ask_at(self._coordinator if api in COORDINATED else self._address, api, version, fields)
+
+    def ask_at(self, place: str, api: str, version: int, fields: Fields) -> Any:  # noqa: ANN401
         request = _build(_hints(messages(BY_NAME[api]).read_request)["return"], fields)
         try:
-            return self._connection.ask(request, version)
+            return self._connections[place].ask(request, version)
         except Closed:
-            self.close()
-            self._connection = KafkaConnection(self._address)
+            self._connections[place].socket.close()
+            self._connections[place] = KafkaConnection(place)
             return None
 
     def until(self, done: Callable[[Any], object], api: str, /, **fields: object) -> Any:  # noqa: ANN401
@@ -72,7 +84,8 @@ class Scene:
         """Create a topic with one partition, and wait until its leader serves."""
         name = self.new_name()
         entries = [dict(name=key, value=value) for key, value in (configs or {}).items()]
-        self.ask("CreateTopics", topics=[dict(name=name, num_partitions=1, replication_factor=1, configs=entries)])
+        placed = dict(num_partitions=-1, replication_factor=-1, assignments=[dict(broker_ids=[1])])
+        self.ask("CreateTopics", topics=[dict(name=name, configs=entries) | placed])
         end = [dict(name=name, partitions=[dict(timestamp=-1)])]
         self.until(lambda found: not found.topics[0].partitions[0].error_code, "ListOffsets", replica_id=-1, topics=end)
         return name

@@ -57,7 +57,7 @@ def create_topics(scene: Scene, version: int) -> Cases:
     yield "illegal name", request(name="no spaces")
     yield "duplicate", request(times=2)
     yield "no replicas", request(replication_factor=0)
-    yield "too many replicas", request(replication_factor=2)
+    yield "too many replicas", request(replication_factor=4)
     yield "wrong config", request(configs=[dict(name="retention.ms", value="soon")])
     yield "null config", request(configs=[dict(name="retention.ms", value=None)])
     yield "assigned", assigned(1) | dict(validate_only=True)

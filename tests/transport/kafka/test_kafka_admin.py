@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 
 from barnabas import Cluster
+from barnabas.cluster.config import load, local
+from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.transport.kafka.messages import (
     alter_configs,
     alter_partition_reassignments,
@@ -28,9 +30,11 @@ TOPIC, BROKER, GROUP = 2, 4, 32
 DYNAMIC_TOPIC, DYNAMIC_BROKER, STATIC, DEFAULT = 1, 2, 4, 5
 
 
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with Cluster(brokers=3, isolation="thread") as running:
+@pytest.fixture(scope="module", params=["three-brokers", "separate-controllers"])
+def cluster(request) -> Iterator[Cluster]:
+    """Requests go to broker 1. With separate controllers it must forward every change."""
+    config = local(3) if request.param == "three-brokers" else load(CONFIGS / f"{request.param}.toml")
+    with Cluster(config=config, isolation="thread") as running:
         running.create_topic("admin", partitions=2)
         running.await_isr("admin")
         yield running

@@ -17,6 +17,11 @@ def test_every_api_and_version_differs_only_as_documented() -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def test_so_does_a_broker_that_is_neither_controller_nor_coordinator():
+    done = check("--cluster")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def test_at_most_twenty_differences_remain() -> None:
     assert len(tomllib.loads((TOOL / "differences.toml").read_text())["difference"]) <= 20
 
