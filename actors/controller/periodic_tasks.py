@@ -2,10 +2,13 @@
 leaders, and makes the unclean elections that topics allow.
 
 All kinds of work are split into small decisions, which go through the queue like all others. The controller stores
-only the time of the next check, so a new controller can continue the work. While brokers are draining, it checks four
+only the times of the next checks, so a new controller can continue the work. While brokers are draining, it checks four
 times a second. The balance of leaders is checked every `leader.imbalance.check.interval.seconds`, plus or minus a
 random fifth, so that the controllers of many clusters do not all check at the same second. If many leaders must change,
 the controller changes a limited number per second.
+
+After a rolling restart, one broker would lead almost everything until that check. So the balance is also checked when
+a broker has been running for `RETURN_MS`, and from then on each second while its replicas are catching up.
 """
 
 from __future__ import annotations
@@ -24,6 +27,7 @@ from .write_queue import ControllerResult, WriteRequest
 
 LOOK_MS = 1_000
 DRAIN_MS = 250
+RETURN_MS = 30_000  # a broker that fails again sooner gets no leaderships, which it would only lose again
 LEADERS_AT_ONCE = 100
 """How many leaders change in one decision. Each change makes some clients look for the new leader."""
 
@@ -39,6 +43,8 @@ class PeriodicTasks:
         self._image = image
         self._every_s = 0  # the interval from which `_balance_at` was computed
         self._balance_at = Millis(0)
+        self._running: set[tuple[int, int]] = set()  # id and epoch of the brokers that may lead
+        self._returned: dict[tuple[int, int], Millis] = {}  # those that wait for their leaderships, and since when
 
     def next_due(self, ctx: Context) -> list[WriteRequest]:
         """Return the decisions that are due now, and set the timer for the next check."""
@@ -59,10 +65,32 @@ class PeriodicTasks:
             self._every_s = every_s
             self._balance_at = _later(ctx.now, every_s, ctx.random)
         if ctx.now < self._balance_at:
-            return False
+            return self._due_for_returned(ctx.now)
         more = len(out_of_balance(self._image)) > LEADERS_AT_ONCE
         self._balance_at = ctx.now if more else _later(ctx.now, every_s, ctx.random)
         return True
+
+    def _due_for_returned(self, now: Millis) -> bool:
+        """Whether leaderships can go back to a broker that has started or was unfenced."""
+        image = self._image
+        running = {(broker, state.epoch) for broker, state in image.brokers.items() if image.may_lead(broker)}
+        self._returned = {key: since for key, since in self._returned.items() if key in running}
+        self._returned |= dict.fromkeys(sorted(running - self._running), now)
+        self._running = running
+        steady = [key for key, since in self._returned.items() if now - since >= RETURN_MS]
+        if not steady:
+            return False
+        if out_of_balance(image):
+            return True
+        behind = {state.replicas[0] for state in image.partitions.values() if _preferred_catches_up(state)}
+        for key in steady:
+            if key[0] not in behind:
+                del self._returned[key]
+        return False
+
+
+def _preferred_catches_up(state: PartitionState) -> bool:
+    return state.replicas[0] not in state.isr and state.replicas[0] not in state.offline
 
 
 def elect_unclean(image: MetadataImage) -> ControllerResult:

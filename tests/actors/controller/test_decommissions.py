@@ -211,3 +211,28 @@ def test_leaders_are_looked_after_every_so_often_unless_that_is_switched_off(sec
         assert PeriodicTaskTimer() in ctx.timers
         looked += len(chores.next_due(ctx))
     assert looked == 0 if enabled == "false" else 2 <= looked <= 5
+
+
+def test_a_broker_that_has_returned_leads_again_after_half_a_minute_or_when_it_has_caught_up() -> None:
+    scene, ctx = Scene(brokers=3), Recording()
+    tasks = PeriodicTasks(scene.image)
+
+    def moved(seconds: int) -> int:
+        """Let this time pass, and return the number of partitions that have got another leader."""
+        count = 0
+        for _ in range(seconds):
+            for write in tasks.next_due(ctx):
+                records = write.decide(ctx).records
+                scene.image.apply(records, scene.image.end)
+                count += len(records)
+            ctx.sleep(1_000)
+        return count
+
+    for late_s, waits_s in ((0, 30), (45, 0)):
+        scene.fence(1)
+        assert moved(35) == 0
+        scene.unfence(1)
+        assert moved(late_s) == 0
+        for partition, state in sorted(scene.image.partitions.items()):
+            scene.in_sync("orders", *state.isr, 1, index=partition.index)
+        assert (moved(waits_s), moved(1)) == (0, 4)
