@@ -7,6 +7,9 @@ broken disk or a violated invariant, the node stops, and the cluster continues w
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import Any, NamedTuple
+
+import msgspec
 
 
 class ErrorCode(IntEnum):
@@ -136,3 +139,28 @@ _RETRIABLE = frozenset(
         ErrorCode.NEW_LEADER_ELECTED,
     }
 )
+
+
+class LaterError(NamedTuple):
+    """The cluster level that has brought an error code, and the code that peers below this level get instead."""
+
+    since_level: int
+    substitute: ErrorCode
+
+
+LATER_ERRORS: dict[ErrorCode, LaterError] = {}
+"""The codes that release 0.2.0 does not know. A peer cannot decode a message with a code that it does not know."""
+
+
+def with_known_errors(value: Any, level: int) -> Any:  # noqa: ANN401 - a message, or any of its fields
+    """Return a copy of a message that has only the error codes of this level."""
+    if isinstance(value, ErrorCode):
+        later = LATER_ERRORS.get(value)
+        return value if later is None or later.since_level <= level else with_known_errors(later.substitute, level)
+    if isinstance(value, msgspec.Struct):
+        return type(value)(*[with_known_errors(field, level) for field in msgspec.structs.astuple(value)])
+    if type(value) in (list, tuple):
+        return type(value)(with_known_errors(element, level) for element in value)
+    if type(value) is dict:
+        return {key: with_known_errors(element, level) for key, element in value.items()}
+    return value

@@ -27,6 +27,7 @@ from ..storage.disk.interface import Disk, Generation, JobId
 from ..storage.disk.jobs import Job
 from .controlled_time import ControlledTime
 from .lateness import Lateness
+from .levels import Levels
 
 Address = NewType("Address", str)
 Millis = NewType("Millis", int)
@@ -65,6 +66,7 @@ class Message(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """
 
     sent_by: ClassVar[Sender] = Sender.LOCAL
+    since_level: ClassVar[int] = 1  # only a peer that knows this cluster level can decode the message (`levels`)
 
 
 class Payload:
@@ -163,6 +165,11 @@ class Context(Protocol):
     @property
     def lateness(self) -> Lateness:
         """How late the node's timers fire. Timeouts for silent peers grow with it."""
+        ...
+
+    @property
+    def levels(self) -> Levels:
+        """The cluster levels that this node and its peers know."""
         ...
 
     @property

@@ -26,6 +26,7 @@ from ..storage.disk.interface import Disk, Generation, JobId
 from ..storage.disk.jobs import Job
 from ..storage.forwarding import forwarded
 from .controlled_time import ControlledTime
+from .errors import LATER_ERRORS, with_known_errors
 from .kernel import (
     IDLE_TICK_MS,
     TICK_MS,
@@ -42,6 +43,7 @@ from .kernel import (
     address,
 )
 from .lateness import Lateness
+from .levels import HIGHEST_LEVEL, Levels
 from .messages.envelope import VERSION, Envelope, PeerBack, PeerGone, Reborn, RouteGone
 
 LOCAL = Address("local")
@@ -72,7 +74,7 @@ class Effects(msgspec.Struct):
 class _Context(Context):
     """Gives one actor of a node access to time, network, disk and timers."""
 
-    __slots__ = ("_actor", "_node", "_timers", "disk", "incarnation", "lateness", "me", "random", "time")
+    __slots__ = ("_actor", "_node", "_timers", "disk", "incarnation", "lateness", "levels", "me", "random", "time")
 
     now: Millis = forwarded("_node.now")
     wall: Millis = forwarded("_node.wall")
@@ -80,6 +82,7 @@ class _Context(Context):
     me: Address
     incarnation: Incarnation
     lateness: Lateness
+    levels: Levels
     random: Random
     time: ControlledTime
     disk: Disk
@@ -89,19 +92,23 @@ class _Context(Context):
         self._actor = actor
         self.me, self.incarnation = address(node.endpoint, actor), node.incarnation
         self.lateness, self.random, self.time, self.disk = node.lateness, node.random, node.time, node.disk
+        self.levels = node.levels
         self._timers: dict[Timer, _TimerEntry] = {}
 
     def send(self, to: Address, message: Message, after: Generation | None = None) -> None:
         node = self._node
         peer, _, actor = to.rpartition("/")
-        envelope = Envelope(VERSION, self.me, node.incarnation, actor, node._incarnations.get(peer, _UNKNOWN), message)
+        if LATER_ERRORS and (level := self.levels.of(peer)) < HIGHEST_LEVEL:
+            message = with_known_errors(message, level)
+        to_incarnation = node._incarnations.get(peer, _UNKNOWN)
+        envelope = Envelope(VERSION, self.me, node.incarnation, actor, to_incarnation, message, self.levels.highest)
         if after is None or after <= node.disk.synced:
             node._hand_out(peer, envelope)
         else:
             node._awaiting_flush.append((after, (peer, envelope)))
 
     def publish(self, topic: str, message: Message) -> None:
-        envelope = Envelope(VERSION, self.me, self.incarnation, "", _UNKNOWN, message)
+        envelope = Envelope(VERSION, self.me, self.incarnation, "", _UNKNOWN, message, self.levels.highest)
         self._node._changed_effects().published.append((topic, envelope))
 
     def set_timer(self, timer: Timer, delay_ms: int) -> None:
@@ -136,7 +143,13 @@ class Node:
     """
 
     def __init__(
-        self, endpoint: str, incarnation: Incarnation, disk: Disk, random: Random, actors: dict[str, Actor]
+        self,
+        endpoint: str,
+        incarnation: Incarnation,
+        disk: Disk,
+        random: Random,
+        actors: dict[str, Actor],
+        highest_level: int = HIGHEST_LEVEL,
     ) -> None:
         self.endpoint = endpoint
         self.incarnation = incarnation
@@ -147,6 +160,7 @@ class Node:
         self.now = Millis(0)
         self.wall = Millis(0)
         self.lateness = Lateness()
+        self.levels = Levels(endpoint, highest_level)
         self.dropped = 0  # the number of messages for another incarnation or an unknown actor
         # Actors that have handled an input since an observer last cleared this set; the state of all others is
         # unchanged.
@@ -180,12 +194,16 @@ class Node:
         """Deliver a message from `origin`: a route (`@...`) for requests, an endpoint for answers and broadcasts."""
         self.now, self.wall = now, wall
         self._incarnations[origin] = envelope.incarnation
+        self.levels.peers[origin] = envelope.highest_level
         body = envelope.body
         if envelope.to_incarnation not in (0, self.incarnation):
             self.dropped += 1
             if type(body) is not Reborn:
                 me, to = address(self.endpoint, envelope.to), actor_of(Address(envelope.sender))
-                self._hand_out(origin, Envelope(VERSION, me, self.incarnation, to, envelope.incarnation, Reborn()))
+                reborn = Envelope(
+                    VERSION, me, self.incarnation, to, envelope.incarnation, Reborn(), self.levels.highest
+                )
+                self._hand_out(origin, reborn)
             return
         actor = self.actors.get(envelope.to)
         if actor is None:
@@ -210,6 +228,7 @@ class Node:
         """
         self.now, self.wall = now, wall
         known = self._incarnations.pop(node, Incarnation(0))
+        self.levels.peers.pop(node, None)
         gone = PeerGone(node, incarnation or known, disconnected_at=now)
         self.ran.update(self.actors)
         for name, actor in self.actors.items():
@@ -228,6 +247,7 @@ class Node:
         """Tell all actors that the connection of a route has closed, so that answers to it are lost."""
         self.now, self.wall = now, wall
         self._incarnations.pop(route, None)
+        self.levels.peers.pop(route, None)
         gone = RouteGone(route)
         self.ran.update(self.actors)
         for name, actor in self.actors.items():

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ..cluster.config.shipped import CONFIGS
+from . import upgrade
 from .common.arguments import DATA, Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, running
 from .common.cluster_options import add_cluster_options, named_config, with_options
 from .common.ending_signals import interrupt_on_ending_signals
@@ -72,7 +73,7 @@ def register(commands: Commands) -> None:
     add_json(ps)
     ps.set_defaults(run=run_ps)
 
-    verbs = commands.add_group("cluster", help="describe the cluster")
+    verbs = commands.add_group("cluster", help="describe or upgrade the cluster")
     describe = verbs.add_parser(
         "describe",
         help="show the brokers, the active controller and the number of topics",
@@ -85,6 +86,7 @@ def register(commands: Commands) -> None:
     add_cluster(describe)
     add_json(describe)
     describe.set_defaults(run=run_describe)
+    upgrade.register(verbs)
 
 
 def run_up(arguments: argparse.Namespace) -> int:
@@ -355,6 +357,7 @@ def run_describe(arguments: argparse.Namespace) -> int:
                 "controller": description.controller,
                 "controller_epoch": description.controller_epoch,
                 "metadata_offset": description.offset,
+                "level": description.level,
                 "brokers": [
                     {
                         "broker": broker.broker,

@@ -168,6 +168,15 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
         """Unregister a broker. Raises Refused while the broker has replicas or is running."""
         await self._bridge.answer(self._remove(broker, timeout))
 
+    async def upgrade_cluster(
+        self, level: int | None = None, validate_only: bool = False, timeout: float = 30.0
+    ) -> None:
+        """Raise the cluster level (None: to the newest that this client knows). This cannot be undone.
+
+        Raises Refused unless all nodes run and know the level. With `validate_only`, it only checks this.
+        """
+        await self._bridge.answer(self._upgrade(level, validate_only, timeout))
+
     async def describe_logs(
         self, broker: int, partitions: Sequence[Partition] | None = None, timeout: float = 30.0
     ) -> list[LogDescription]:

@@ -125,12 +125,14 @@ class Cluster:
             raise
 
     def _configured(self, directory: Path) -> ClusterConfig:
-        """Return the configuration to start. Without a cluster file, it keeps the topic defaults of the last start."""
+        """Return the configuration to start. Without a cluster file, it keeps the topic defaults and the pinned level
+        of the last start.
+        """
         config = self._config.with_data(str(directory))
         before = None if self._has_config else read_formatted(directory)
         if before is None:
             return config
-        config = replace(config, topic_defaults=before.config.topic_defaults)
+        config = replace(config, topic_defaults=before.config.topic_defaults).with_level(before.config.cluster.level)
         return with_broker_configs(config, self._broker_configs) if self._broker_configs else config
 
     def stop(self, patience: float = STOP_PATIENCE) -> None:

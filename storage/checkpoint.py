@@ -25,7 +25,8 @@ LOG_STARTS = "log-start-offset-checkpoint"
 CLEANED = "cleaner-offset-checkpoint"
 IDENTITY = "meta.properties"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
-FORMAT = 2  # the stored format of a data directory: `level` in its identity
+FORMAT_OF_LEVEL = {1: 2, 2: 3}  # by cluster level: the stored format of a data directory, `level` in its identity
+FORMAT = max(FORMAT_OF_LEVEL.values())  # the newest format that this release reads
 LEVEL = 1  # the format version of the clean-shutdown marker
 
 PartitionKey = tuple[str, int]  # (topic, partition)
@@ -99,7 +100,7 @@ class DirectoryIdentity(msgspec.Struct, frozen=True):
     node_id: int
     directory_id: str
     voters: tuple[int, ...] = ()
-    level: int = FORMAT
+    level: int = FORMAT_OF_LEVEL[1]  # the stored format; it rises when the node applies a higher cluster level
 
 
 class ForeignDirectory(Exception):
@@ -129,7 +130,7 @@ def read_identity(reader: DiskReader) -> DirectoryIdentity | None:
 
 
 def write_identity(disk: Disk, identity: DirectoryIdentity) -> Generation:
-    """Write the identity. Call this only for a directory that has none, or at the end of a migration."""
+    """Write the identity. Call this only for a directory that has none, or to raise its format."""
     return disk.replace(
         IDENTITY,
         _encode_properties(

@@ -22,6 +22,7 @@ NOTES = {
     "Fetch": "every fetch is a full one: session id 0",
     "InitProducerId": "without a transactional id",
     "FindCoordinator": "groups only",
+    "UpdateFeatures": "the only feature is `barnabas.level`, the [cluster level](running.md#upgrade)",
     "DescribeGroups": "classic groups only, as in Kafka 4",
     **dict.fromkeys(
         ("DescribeAcls", "CreateAcls", "DeleteAcls"), "SECURITY_DISABLED, as in Kafka without an authorizer"

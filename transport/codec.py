@@ -16,6 +16,7 @@ from typing import Union
 
 import msgspec
 
+from .. import __version__
 from ..actors.kernel import Payload
 from ..actors.messages.catalogue import wire_messages
 from ..actors.messages.envelope import VERSION, Envelope
@@ -40,12 +41,12 @@ class ProtocolError(ValueError):
 
 
 class AnotherVersion(ProtocolError):
-    """The peer runs another release of Barnabas, so this node cannot read its messages."""
+    """The peer runs a release of Barnabas with another protocol, so this node cannot read its messages."""
 
     def __init__(self, version: int | str) -> None:
         known = "0.1.0" if version == 1 else str(version)
         self.version = known if _RELEASE.fullmatch(known) else "of an unknown version"
-        super().__init__(f"it runs Barnabas {self.version}, and this is Barnabas {VERSION}")
+        super().__init__(f"it runs Barnabas {self.version}, and this is Barnabas {__version__}")
 
 
 _RELEASE = re.compile(r"[0-9][0-9A-Za-z.+-]{0,30}")
@@ -69,6 +70,7 @@ class _Wire(Envelope, frozen=True, array_like=True):
     """An envelope whose body is one of the messages that may arrive from outside."""
 
     body: Union[_WIRE]  # type: ignore[valid-type]  # noqa: UP007
+    highest_level: int = 1  # release 0.2.0 does not send it
 
 
 # Creating the first decoder of a struct makes msgspec collect data about the struct, and other threads see this data

@@ -527,7 +527,7 @@ class NodeLoop:
             self._input("a connection's end", partial(self._node.route_gone, route))
 
     def _log_another_version(self, place: str, error: AnotherVersion) -> None:
-        self._log(f"refused {place}: {error}. All nodes and clients of a cluster run the same version.")
+        self._log(f"refused {place}: {error}. These releases speak different protocols.")
 
     def _peer_gone(self, endpoint: str) -> None:
         if self.ended is None:

@@ -467,6 +467,7 @@ class Broker(Actor):
         """Committed metadata has changed, or this broker was just registered: take over the new roles."""
         if not changed:
             return
+        ctx.levels.store(self.image.level, ctx.disk)
         if self.broker_epoch < 0 or self.image.end <= self.broker_epoch:
             return
         partitions = self.metadata.take_changed()

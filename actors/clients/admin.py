@@ -17,6 +17,9 @@ reads its own changes.
 Another client may have created a topic a moment ago. So if a broker does not know a topic, the client asks the active
 controller too. If that one is silent, the broker's answer counts.
 
+A controller of an earlier release would drop a request of a later cluster level without an answer. So before such a
+request the client asks the controller something that every release answers, and reads its level from the envelope.
+
 A broker that reaches no majority of the controllers may be the only one that is cut off. So the client then asks all
 other brokers, and prefers the answer of one that has a majority.
 """
@@ -143,6 +146,7 @@ class _Asked:
         "done",
         "majority_lost_at",
         "next_controller",
+        "probing",
         "sent",
         "unconfirmed",
     )
@@ -154,6 +158,7 @@ class _Asked:
         self.deadline = deadline
         self.attempt = 0
         self.sent = False  # whether a request was sent at least once
+        self.probing = False  # the client has asked `awaited_node` only to learn its level
         self.changed_topic: TopicId | None = None  # the topic was created or has more partitions, and waits for leaders
         self.done: AdminDone | None = None  # the controller's answer, kept until the topic has leaders
         self.awaited_node: Address | None = None  # the node that was asked last and has not answered
@@ -277,7 +282,9 @@ class AdminActor(Actor):
         asked.attempt += 1
         asked.sent = True
         asked.awaited_node = to
-        ctx.send(to, _request(command, request_id, ctx))
+        request = _request(command, request_id, ctx)
+        asked.probing = request.since_level > ctx.levels.of(node_of(to))
+        ctx.send(to, Describe(request_id, []) if asked.probing else request)
         self._again(request_id, ANSWER_MS, ctx)
 
     def _inquire(self, request_id: int, asked: _Asked, command: DescribeCluster | QueryBroker, ctx: Context) -> None:
@@ -321,7 +328,11 @@ class AdminActor(Actor):
 
     def _on_answer(self, sender: Address, answer: _Answer, ctx: Context) -> None:
         asked = self._pending.get(answer.id)
-        if asked is None or not isinstance(asked.command, DescribeCluster | QueryBroker):
+        if asked is None:
+            return
+        if not isinstance(asked.command, DescribeCluster | QueryBroker):
+            if asked.probing and sender == asked.awaited_node:
+                self._on_probed(sender, _request(asked.command, answer.id, ctx), ctx)
             return
         if isinstance(answer, Described) and asked.unconfirmed is None:
             asked.majority_lost_at = answer.majority_lost_at
@@ -348,6 +359,16 @@ class AdminActor(Actor):
             self._again(answer.id, CONFIRM_MS, ctx)
         else:
             asked.sent = False  # ask again when the first digest has named the controllers
+
+    def _on_probed(self, controller: Address, request: AdminRequest, ctx: Context) -> None:
+        """The controller has shown its level: send it the request, or fail."""
+        known = ctx.levels.of(node_of(controller))
+        if known >= request.since_level:
+            self._pending[request.id].next_controller = controller
+            self._ask(request.id, ctx)
+            return
+        sentence = f"the controller at {node_of(controller)} runs a release that knows only the levels up to {known}"
+        self._fail(request.id, Failure(Why.REFUSED, sentence, ErrorCode.UNSUPPORTED_VERSION), ctx)
 
     def _deliver(self, answer: _Answer, ctx: Context) -> None:
         asked = self._pending[answer.id]

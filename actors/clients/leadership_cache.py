@@ -146,7 +146,7 @@ class LeadershipCache:
     def unreachable(self) -> Failure:
         """Return the failure to report when no broker has answered."""
         places = ", ".join(self.bootstrap)
-        silence = f"no broker answers at {places}: is the cluster up, and does it run Barnabas {VERSION}?"
+        silence = f"no broker answers at {places}: is the cluster up, and does it run Barnabas {VERSION} or later?"
         if self._last_answer_stale:
             silence = f"no broker at {places} has contact with an active controller: does a majority of them run?"
         return Failure(Why.NO_BROKERS, self.why_silent or silence)

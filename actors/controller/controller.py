@@ -22,8 +22,8 @@ from __future__ import annotations
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..events.controller import ControllerElected, ControllerResigned
-from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer, idle_interval_ms
-from ..messages.admin import AdminRequest, DescribeConfigs, ListReassignments
+from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer, idle_interval_ms, node_of
+from ..messages.admin import AdminRequest, DescribeConfigs, ListReassignments, RaiseLevel
 from ..messages.brokers import (
     AlterPartition,
     AlterReplicaState,
@@ -46,9 +46,11 @@ from ..metadata.records import ClusterDefaults, MetadataRecord
 from ..metadata.service import MetadataSource, describe, leadership
 from ..quorum.log import LogBase
 from .admin_dispatch import answer_admin_query, dispatch_admin_request
+from .admin_requests import decide_once
 from .broker_sessions import BrokerSessions
 from .configs import follow_file
 from .isr_changes import alter
+from .level_changes import LevelChanges
 from .periodic_tasks import PeriodicTasks, PeriodicTaskTimer
 from .producer_ids import reserve
 from .records_to_events import events_of_records
@@ -94,7 +96,8 @@ class Controller(Actor):
         self.image = MetadataImage()
         self.active_epoch: int | None = None  # the epoch in which this controller is active; None while it is not
         self.sessions = BrokerSessions(config.session_ms, config.heartbeat_ms)
-        self.write_queue = WriteQueue(raft)
+        self.level_changes = LevelChanges(config.id, config.voters, self.sessions)
+        self.write_queue = WriteQueue(raft, level=lambda: self.image.level)
         self.metadata_source = MetadataSource(config.cluster_id, self.image, raft)
         self.registrations: Registrations | None = None  # None unless active
         self.publisher: Publisher | None = None  # None unless active
@@ -130,7 +133,11 @@ class Controller(Actor):
                 self._on_heartbeat(sender, message, ctx)
                 if self.active_epoch is None:
                     return  # a standby only notes the time
-            case Fetch() | Fetched() | Synced() | Vote() | Voted() | BeginEpoch() | EndEpoch():
+            case Fetch():
+                self.level_changes.on_fetch(message.replica, ctx.levels.of(node_of(sender)), ctx.now)
+                self.raft.on_message(sender, message, ctx)
+                self._consider_level(ctx)
+            case Fetched() | Synced() | Vote() | Voted() | BeginEpoch() | EndEpoch():
                 self.raft.on_message(sender, message, ctx)
             case AlterPartition() | Register() | ReserveProducerIds() | ReportDamage() | AlterReplicaState():
                 self._on_request(sender, message, ctx)
@@ -207,7 +214,8 @@ class Controller(Actor):
             if reply is not None:
                 ctx.send(sender, reply)
             return
-        self.write_queue.submit(WriteRequest(lambda ctx: self._decide(message, ctx), sender, message), ctx)
+        level = ctx.levels.of(node_of(sender))
+        self.write_queue.submit(WriteRequest(lambda ctx: self._decide(message, level, ctx), sender, message), ctx)
 
     def _newest(self, message: AlterPartition) -> bool:
         """Whether this request is newer than all others from the same registration of the broker.
@@ -221,13 +229,13 @@ class Controller(Actor):
             self._proposals[message.broker] = latest
         return newest
 
-    def _decide(self, message: Request, ctx: Context) -> ControllerResult:
+    def _decide(self, message: Request, sender_level: int, ctx: Context) -> ControllerResult:
         match message:
             case AlterPartition():
                 return alter(self.image, message)
             case Register():
                 assert self.registrations is not None
-                return self.registrations.register(message, ctx)
+                return self.registrations.register(message, sender_level, ctx)
             case ReportDamage():
                 assert self.registrations is not None
                 return self.registrations.damaged(message)
@@ -238,10 +246,15 @@ class Controller(Actor):
                 return reserve(self.image, message)
             case CreateInternalTopic():
                 return create_internal(self.image, message, ctx, self.config.internal_configs)
+            case RaiseLevel():
+                return decide_once(
+                    self.image, message, lambda: self.level_changes.on_request(message, self.image, ctx), ctx
+                )
             case _:
                 return dispatch_admin_request(self.image, message, ctx)
 
     def _on_heartbeat(self, sender: Address, beat: BrokerHeartbeat, ctx: Context) -> None:
+        self.level_changes.on_heartbeat(beat, ctx.levels.of(node_of(sender)), self.image)
         if self.registrations is None or not self.raft.confirmed(ctx.now):
             self.sessions.on_heartbeat(beat, ctx.now)
             return  # an answer renews the broker's lease, which a controller without a majority must not do
@@ -249,7 +262,15 @@ class Controller(Actor):
         fresh = self.sessions.on_heartbeat(beat, ctx.now, deaf=deaf)
         reply, write = self.registrations.heartbeat(beat, fresh and not deaf, ctx)
         ctx.send(sender, reply)
+        self._consider_level(ctx)
         if write is not None:
+            self.write_queue.submit(write, ctx)
+
+    def _consider_level(self, ctx: Context) -> None:
+        """A node has shown which level it knows: raise the cluster level if the configuration wants that."""
+        wanted, changes = self.config.wanted_level, self.level_changes
+        if self.image.level < wanted and self.active and changes.obstacle(wanted, self.image, ctx) is None:
+            write = WriteRequest(lambda ctx: changes.raise_if_known(wanted, self.image, ctx), key=("level",))
             self.write_queue.submit(write, ctx)
 
     def _on_peer_gone(self, sender: Address, gone: PeerGone, ctx: Context) -> None:
@@ -302,6 +323,7 @@ class Controller(Actor):
         else:
             ctx.set_timer(WriteQueueTimer(), 0)
         self._arm_sessions(ctx)
+        ctx.levels.store(self.image.level, ctx.disk)
         self._snapshots.consider(self.image, ctx)
 
     def _apply_committed(self, ctx: Context) -> bool:
@@ -377,6 +399,8 @@ class Controller(Actor):
 
     def _follow_file(self, ctx: Context) -> ControllerResult:
         cause = f"controller {self.config.id} became active, and its cluster file says so"
+        records = follow_file(self.image, self._file_defaults)
         if self.image.defaults is None:
             cause = "the cluster file of the first active controller says so"
-        return ControllerResult(follow_file(self.image, self._file_defaults), cause)
+            records = [*self.level_changes.of_new_cluster(self.config.first_level, ctx), *records]
+        return ControllerResult(records, cause)

@@ -14,6 +14,7 @@ from ..events.admin import (
     BrokerRemovedEvent,
     BrokerStaysEvent,
     ConfigsAltered,
+    LevelRaisedEvent,
     MoveCancelled,
     PartitionMoved,
     PartitionMoving,
@@ -46,6 +47,7 @@ from ..metadata.records import (
     BrokerStopping,
     BrokerUnfenced,
     ClusterDefaults,
+    LevelRaised,
     MetadataRecord,
     PartitionChanged,
     PartitionCreated,
@@ -91,6 +93,8 @@ def events_of_records(
                 events.append(kind(broker=broker, cause=cause))
             case BrokerRemoved(broker=broker):
                 events.append(BrokerRemovedEvent(broker=broker, cause=cause))
+            case LevelRaised(level=level):
+                events.append(LevelRaisedEvent(level=level, cause=cause))
             case TopicConfigured(id=topic_id, configs=after):
                 topic = image.topics[topic_id]
                 of = f"topic {topic.name!r}"

@@ -72,13 +72,16 @@ class Registrations:
 
     # --- Registration
 
-    def register(self, message: Register, ctx: Context) -> ControllerResult:
-        """Register a broker, or refuse it with a reason."""
+    def register(self, message: Register, highest_level: int, ctx: Context) -> ControllerResult:
+        """Register a broker that knows the cluster levels up to `highest_level`, or refuse it with a reason."""
         known = self._image.brokers.get(message.broker)
         removed = self._image.removed.get(message.broker)
         if message.cluster_id != self._cluster_id:
             reason = f"This is cluster {self._cluster_id}, b{message.broker} belongs to {message.cluster_id}."
             return self._refused(message, ErrorCode.INCONSISTENT_CLUSTER_ID, reason)
+        if highest_level < self._image.level:
+            reason = f"The cluster has level {self._image.level}, b{message.broker} knows {highest_level}: upgrade it."
+            return self._refused(message, ErrorCode.UNSUPPORTED_VERSION, reason)
         if known is not None and known.incarnation == message.incarnation:
             return ControllerResult([], reply=lambda: self._registered(message))
         if known is not None and message.incarnation in known.retired:

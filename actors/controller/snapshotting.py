@@ -91,6 +91,8 @@ class Snapshots:
             self._ask(ctx)
         if image.end - self._end < self.records or self._writing is not None or self._received is not None:
             return
+        if ctx.levels.stored(ctx.disk) < image.level:
+            return  # earlier releases cannot read this snapshot
         self._end = image.end
         data = image.to_snapshot()
         base = LogBase(image.end, image.controller_epoch)

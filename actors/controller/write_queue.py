@@ -31,7 +31,7 @@ from ..messages.brokers import (
 )
 from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from ..metadata.codec import encode_records
-from ..metadata.records import MetadataRecord
+from ..metadata.records import LevelRaised, MetadataRecord
 from ..quorum.log import LogBase
 
 MAX_QUEUE = 10_000  # each decision needs a flush, so further ones would time out in the queue
@@ -97,9 +97,10 @@ class _Waiting(NamedTuple):
 
 
 class WriteQueue:
-    """The queue of decisions of one controller. It is used again in each epoch."""
+    """The queue of decisions of one controller. It is used again in each epoch. `level` returns the cluster level."""
 
-    def __init__(self, quorum: Quorum, limit: int = MAX_QUEUE) -> None:
+    def __init__(self, quorum: Quorum, limit: int = MAX_QUEUE, level: Callable[[], int] = lambda: 1) -> None:
+        self._level = level
         self._quorum = quorum
         self._limit = limit
         self._queue: deque[WriteRequest] = deque()
@@ -138,6 +139,7 @@ class WriteQueue:
         if not decision.records:
             self._conclude(write, decision, ctx)
             return True
+        _check_level(decision.records, self._level())
         end = self._quorum.append(encode_records(decision.records, timestamp=ctx.wall), ctx)
         self._uncommitted = _Waiting(end, write, decision)
         return True
@@ -164,6 +166,14 @@ class WriteQueue:
         reply = decision.reply()
         if reply is not None and write.sender is not None:
             ctx.send(write.sender, reply)
+
+
+def _check_level(records: list[MetadataRecord], level: int) -> None:
+    """A committed record of a later level would stop all older nodes. It is better that this controller stops."""
+    for record in records:
+        if type(record) is LevelRaised:
+            level = record.level
+        assert record.since_level <= level, f"{record!r} needs level {record.since_level}, the cluster has {level}"
 
 
 def refusal(request: Message, error: ErrorCode, leader: int, reason: str = "") -> Message | None:

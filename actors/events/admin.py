@@ -115,3 +115,12 @@ class BrokerRemovedEvent(Event, frozen=True):
 
     def sentence(self) -> str:
         return f"b{self.broker} was removed from the cluster"
+
+
+class LevelRaisedEvent(Event, frozen=True):
+    """The cluster has a higher level. Releases that do not know it cannot run its nodes any more."""
+
+    level: int
+
+    def sentence(self) -> str:
+        return f"the cluster has level {self.level}"

@@ -89,6 +89,7 @@ class DeleteTopics(AdminRequest, frozen=True):
     """Deletes all of these topics in one decision, or none if one cannot be deleted. The answer is `AdminDone`."""
 
     sent_by = Sender.CLIENT
+    since_level = 2  # release 0.2.0 sends it, but cannot decode it
 
     topics: list[TopicId]
 
@@ -311,6 +312,16 @@ class RemoveBroker(AdminRequest, frozen=True):
     sent_by = Sender.CLIENT
 
     broker: int
+
+
+class RaiseLevel(AdminRequest, frozen=True):
+    """Raises the cluster level, if all nodes run and know this level. The answer is `AdminDone`."""
+
+    sent_by = Sender.CLIENT
+    since_level = 2
+
+    level: int
+    validate_only: bool = False
 
 
 class DescribeLogs(Message, frozen=True):

@@ -67,6 +67,7 @@ class Described(Message, frozen=True):
     controller_epoch: int = -1
     brokers: list[BrokerDescription] = []
     topics: list[TopicDescription] = []
+    level: int = 1  # the cluster level
     # Since when, in ms since 1970, the broker has reached no majority of the controllers; -1: it does. Without a
     # majority `controller` is -1, no leader serves, and everything else is the last known state.
     majority_lost_at: int = -1

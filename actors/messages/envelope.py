@@ -4,13 +4,15 @@ from typing import NamedTuple, NewType
 
 import msgspec
 
-from ... import __version__
 from ..kernel import Incarnation, Message, Sender
+from ..levels import HIGHEST_LEVEL
 
 TopicId = NewType("TopicId", str)  # 22 characters: a UUID in base64url, in Kafka's format
 
-VERSION = __version__
-"""Messages may change with each release, so all nodes and native clients of a cluster must run the same release."""
+VERSION = "0.2.0"
+"""The name of the protocol: the first release that spoke it. Nodes refuse every other name, so it stays in later
+releases. Cluster levels extend the protocol (`levels`).
+"""
 
 
 class Partition(NamedTuple):
@@ -48,6 +50,7 @@ class Envelope(msgspec.Struct, frozen=True, array_like=True):
     to: str  # the name of the receiving actor
     to_incarnation: Incarnation
     body: Message
+    highest_level: int = HIGHEST_LEVEL  # the highest cluster level that the sender knows
 
 
 class Reborn(Message, frozen=True):

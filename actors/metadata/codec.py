@@ -14,7 +14,8 @@ import msgspec
 
 from ...storage.disk.interface import Buffer
 from ...storage.records.batch import InvalidBatch, Record, check_crc, decode_batch, encode_batch, iter_headers
-from .records import LEVEL, LeaderChanged, MetadataRecord
+from ..levels import HIGHEST_LEVEL
+from .records import LevelRaised, MetadataRecord
 
 RECORDS = tuple(MetadataRecord.__subclasses__())
 
@@ -58,8 +59,9 @@ def _decode(value: bytes | None, offset: int) -> MetadataRecord:
         record = _decoder.decode(value or b"")
     except msgspec.DecodeError as error:
         raise UnreadableMetadata(f"a record of the metadata batch at {offset} cannot be read: {error}") from error
-    if isinstance(record, LeaderChanged) and record.level > LEVEL:
+    if isinstance(record, LevelRaised) and record.level > HIGHEST_LEVEL:
         raise UnreadableMetadata(
-            f"the metadata from offset {offset} on has level {record.level}, this program knows {LEVEL}: upgrade it"
+            f"the metadata from offset {offset} on has level {record.level}, "
+            f"this program knows {HIGHEST_LEVEL}: upgrade it"
         )
     return record

@@ -24,7 +24,6 @@ from ..messages.envelope import Partition, TopicId
 from .broker_configs import ALL_BROKERS, DEFINITIONS, topic_defaults
 from .elr_election import kept
 from .records import (
-    LEVEL,
     BrokerDraining,
     BrokerFenced,
     BrokerRegistered,
@@ -34,6 +33,7 @@ from .records import (
     BrokerUnfenced,
     ClusterDefaults,
     LeaderChanged,
+    LevelRaised,
     MetadataRecord,
     PartitionChanged,
     PartitionCreated,
@@ -66,7 +66,7 @@ class MetadataImage:
 
     def __init__(self) -> None:
         self.end = 0  # the offset after the last applied record
-        self.level = LEVEL
+        self.level = 1  # the cluster level
         self.controller = -1  # the leader of the newest epoch; -1 before the first
         self.controller_epoch = -1
         self.voters: tuple[int, ...] = ()
@@ -193,11 +193,13 @@ class MetadataImage:
                 self.next_producer_id = following
             case RequestDone():
                 self._request_done(record)
-            case LeaderChanged(epoch=epoch, leader=leader, voters=voters, level=level):
+            case LeaderChanged(epoch=epoch, leader=leader, voters=voters):
                 self._expect(epoch > self.controller_epoch, f"epoch {epoch} after epoch {self.controller_epoch}")
-                self._expect(level >= self.level, f"level {level} after level {self.level}")
                 self.controller, self.controller_epoch = leader, epoch
-                self.voters, self.level = tuple(voters), level
+                self.voters = tuple(voters)
+            case LevelRaised(level=level):
+                self._expect(level > self.level, f"level {level} after level {self.level}")
+                self.level = level
             case ClusterDefaults():
                 self._keep_fixed(record)
                 self.defaults = record

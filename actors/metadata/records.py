@@ -1,11 +1,12 @@
 """The records of the metadata log, which contains all decisions of the controllers.
 
 Each decision is one record batch and is applied as a whole. The values are tagged array-like structs in msgpack.
-`LEVEL` is the version of this format, and each `LeaderChanged` record contains it. A node that reads a higher level
-stops, because it may not understand the records.
+A node that reads an unknown record stops. So a new record waits for a cluster level (`levels`).
 """
 
 from __future__ import annotations
+
+from typing import ClassVar
 
 import msgspec
 
@@ -14,11 +15,11 @@ from ..messages.admin import PartitionOutcome
 from ..messages.envelope import Partition, TopicId
 from .state import Claim
 
-LEVEL = 1
-
 
 class MetadataRecord(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Base class of all metadata records."""
+    """Base class of all metadata records. New fields come last, with defaults, and must be safe to ignore."""
+
+    since_level: ClassVar[int] = 1  # the cluster level from which the record may be written
 
 
 class LeaderChanged(MetadataRecord, frozen=True):
@@ -27,7 +28,7 @@ class LeaderChanged(MetadataRecord, frozen=True):
     epoch: int
     leader: int
     voters: list[int]
-    level: int = LEVEL
+    level: int = 1  # not the cluster level: release 0.2.0 stops at any other number
 
 
 class ClusterDefaults(MetadataRecord, frozen=True):
@@ -172,3 +173,11 @@ class BrokersConfigured(MetadataRecord, frozen=True):
 
     broker: int
     configs: dict[str, str]
+
+
+class LevelRaised(MetadataRecord, frozen=True):
+    """The cluster has this level from now on. Records of the level may follow in the same batch."""
+
+    since_level = 2
+
+    level: int

@@ -134,6 +134,7 @@ def describe(image: MetadataImage, request: Describe, cluster_id: str) -> Descri
             for _, state in sorted(image.brokers.items())
         ],
         topics=[_topic(image, topic) for topic in _topics(image, request.names)],
+        level=image.level,
     )
 
 

@@ -14,7 +14,8 @@ import crc32c
 import msgspec
 
 from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
-from .records import LEVEL, BrokersConfigured, ClusterDefaults, RequestDone
+from ..levels import HIGHEST_LEVEL
+from .records import BrokersConfigured, ClusterDefaults, RequestDone
 from .state import BrokerState, PartitionState, TopicState
 
 DIRECTORY = "snapshots"
@@ -87,8 +88,10 @@ def decode_snapshot(data: bytes) -> Snapshot:
         raise BadSnapshot(f"the snapshot cannot be read: {error}") from error
     if (snapshot.end, snapshot.controller_epoch, snapshot.count) != tuple(identity[2:]):
         raise BadSnapshot("the snapshot's header does not describe its content")
-    if snapshot.metadata_level > LEVEL:
-        raise BadSnapshot(f"the metadata has level {snapshot.metadata_level}, this program knows {LEVEL}: upgrade it")
+    if snapshot.metadata_level > HIGHEST_LEVEL:
+        raise BadSnapshot(
+            f"the metadata has level {snapshot.metadata_level}, this program knows {HIGHEST_LEVEL}: upgrade it"
+        )
     return snapshot
 
 

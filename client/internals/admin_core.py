@@ -17,6 +17,7 @@ from ...actors.clients.commands import (
 )
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
+from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import (
     MAX_PER_REQUEST,
     AdminRequest,
@@ -37,6 +38,7 @@ from ...actors.messages.admin import (
     PartitionOutcome,
     PartitionsDone,
     PartitionTarget,
+    RaiseLevel,
     Reassign,
     Reassignment,
     ReassignmentsListed,
@@ -169,6 +171,10 @@ class AdminCore(ClientCore):
 
     def _remove(self, broker: int, timeout: float) -> PendingRequest[None]:
         return self._change(f"broker {broker}", lambda n, me: RemoveBroker(n, me, broker), timeout)
+
+    def _upgrade(self, level: int | None, validate_only: bool, timeout: float) -> PendingRequest[None]:
+        wanted = HIGHEST_LEVEL if level is None else level
+        return self._change("the cluster level", lambda n, me: RaiseLevel(n, me, wanted, validate_only), timeout)
 
     # --- Placement and leaders of partitions
 

@@ -12,6 +12,7 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from ...storage.checkpoint import FORMAT_OF_LEVEL
 from ...storage.limits import DEFAULT_MAP_BYTES, MAX_BATCH
 from .addresses import Endpoint, free_ports, parse_address
 
@@ -27,6 +28,7 @@ Actor = Literal["controller", "broker", "producer", "consumer"]
 Restart = Literal["never", "always"]
 LinkKind = Literal["direct", "proxied"]
 Faults = Literal["refused", "allowed"]
+Level = Literal["newest", 1, 2]
 
 Flag = Annotated[bool, Meta(description="true or false")]
 Text = Annotated[str, Meta(min_length=1, description="a string that is not empty")]
@@ -82,6 +84,7 @@ class ClusterOptions(Struct, frozen=True, forbid_unknown_fields=True):
     links: LinkKind = "direct"  # "proxied": nodes connect through a proxy that can cut and slow links, see `links`
     faults: Faults = "refused"  # "allowed": `disk_and_clock` can simulate full disks and wrong clocks
     insecure: Flag = False  # whether nodes may listen where other machines reach them, without authentication
+    level: Level = "newest"  # a number pins the cluster level: a start does not raise the level above it
 
 
 class TopicDefaults(Struct, frozen=True, forbid_unknown_fields=True):
@@ -259,6 +262,15 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
     def data_of(self, node: NodeConfig) -> Path:
         """Return the absolute path of the node's data directory."""
         return Path(node.data or Path(self.cluster.data, f"node-{node.id}")).absolute()
+
+    def with_level(self, level: Level) -> "ClusterConfig":
+        """Return this configuration with another pin of the cluster level."""
+        return replace(self, cluster=replace(self.cluster, level=level))
+
+    @property
+    def level(self) -> int:
+        """The highest cluster level that a start may set."""
+        return max(FORMAT_OF_LEVEL) if self.cluster.level == "newest" else self.cluster.level
 
     def with_data(self, directory: str) -> "ClusterConfig":
         """Return the same cluster with another data directory. Nodes that have a `data` of their own keep it."""

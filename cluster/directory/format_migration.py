@@ -1,10 +1,12 @@
-"""Brings the data directory of a node from an earlier stored format to the present one, before the node starts.
+"""Brings the data directory of a node from stored format 1 to format 2, before the node starts.
 
 In format 1, snapshots had Kafka's file names and another content, so Kafka's tools took them for damaged. Format 2 has
 the same files under names of our own.
 
 `meta.properties` gets the new number last, when all other changes are durable. So the next start finishes an
 interrupted migration. Earlier versions refuse the new number.
+
+Later formats come with a cluster level, while the node runs (`actors.levels`).
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from msgspec.structs import replace
 
 from ...actors.metadata import snapshot
 from ...actors.quorum.log import DIRECTORY as METADATA_LOG
-from ...storage.checkpoint import FORMAT, read_identity, write_identity
+from ...storage.checkpoint import FORMAT_OF_LEVEL, read_identity, write_identity
 from ...storage.disk.interface import Disk, DiskFull, Flushable, OutOfDescriptors, StorageError, flush_now
 from ...storage.log.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 
@@ -23,7 +25,7 @@ from ...storage.log.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 def migrate(disk: Flushable) -> None:
     """Migrate a locked data directory, if it needs that. Raises StorageError, ForeignDirectory."""
     identity = read_identity(disk)
-    if identity is None or identity.level == FORMAT:
+    if identity is None or identity.level >= FORMAT_OF_LEVEL[1]:
         return
     _rename_snapshots(disk, snapshot.DIRECTORY, ".checkpoint", snapshot.SUFFIX)
     for directory in (METADATA_LOG, *disk.list("")):
@@ -35,7 +37,7 @@ def migrate(disk: Flushable) -> None:
             # One partition must not stop the node. Without snapshots, a log reads the producer states from its batches.
             continue
     flush_now(disk)
-    write_identity(disk, replace(identity, level=FORMAT))
+    write_identity(disk, replace(identity, level=FORMAT_OF_LEVEL[1]))
     flush_now(disk)
 
 

@@ -90,7 +90,9 @@ def format_cluster(config: ClusterConfig) -> FormattedCluster:
         directories[node.id] = identity.directory_id
     asked, config = config, chosen_ports(config, None if stored is None else stored.config)
     links = link_ports(config, None if stored is None else stored.links)
-    formatted = FormattedCluster(cluster_id, config, directories, links=links, free=free_addresses(asked, config))
+    formatted = FormattedCluster(
+        cluster_id, config, directories, links=links, free=free_addresses(asked, config), wanted_level=config.level
+    )
     write_formatted(formatted)
     return formatted
 

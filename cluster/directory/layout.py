@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from ..config.link_ports import LinkPorts
 from ..config.ports import asked_again
-from ..config.settings import ClusterConfig, NodeConfig
+from ..config.settings import ClusterConfig, Level, NodeConfig
 
 RUNTIME_FILE = "cluster.json"
 LOG_FILE = "node.log"
@@ -58,6 +58,8 @@ class FormattedCluster(msgspec.Struct, frozen=True):
     here: tuple[int, ...] | None = None  # nodes formatted one by one by `standalone_node`; None: `up` formatted all
     links: LinkPorts | None = None  # None: nodes connect to each other directly
     free: tuple[str, ...] = ()  # addresses with automatically chosen ports; another start may choose others
+    # The cluster level for which all nodes were last started together. A node that is started alone does not change it.
+    wanted_level: int = 1
 
     @property
     def directory(self) -> Path:
@@ -85,6 +87,12 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         return () if advertised is None else (Listener("PLAINTEXT", node.kafka, advertised),)
 
 
+class _Pin(msgspec.Struct):
+    """`level` of [cluster] in the runtime file. Release 0.2.0 ignores it here, and would refuse it within `config`."""
+
+    pinned_level: Level = "newest"
+
+
 def read_formatted(directory: Path) -> FormattedCluster | None:
     """Return the cluster that was last started from this data directory, or None if there is none."""
     path = directory.absolute() / RUNTIME_FILE
@@ -96,6 +104,7 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
         raise ClusterRefused(f"{path}: {(error.strerror or 'unreadable').lower()}, expected to read it.") from None
     try:
         formatted = msgspec.json.decode(data, type=FormattedCluster)
+        pin = msgspec.json.decode(data, type=_Pin).pinned_level
     except msgspec.MsgspecError as error:
         raise ClusterRefused(
             f"{path} is not a runtime file of this version ({error}): restore it, or remove it and start the cluster "
@@ -104,12 +113,14 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
     if formatted.level != LEVEL:
         raise ClusterRefused(f"{path} has level {formatted.level}, this version knows {LEVEL}: use a newer version.")
     moved = str(directory.absolute())  # the user may have moved the whole directory
-    return replace(formatted, config=formatted.config.with_data(moved))
+    return replace(formatted, config=formatted.config.with_data(moved).with_level(pin))
 
 
 def write_formatted(formatted: FormattedCluster) -> None:
     """Write the runtime file of the cluster, `DATA/cluster.json`."""
-    data = msgspec.json.format(msgspec.json.encode(formatted)) + b"\n"
+    content = msgspec.to_builtins(formatted, str_keys=True)
+    content["pinned_level"] = content["config"]["cluster"].pop("level")
+    data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)
 
 

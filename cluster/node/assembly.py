@@ -172,6 +172,8 @@ def controller_config(formatted: FormattedCluster, node: NodeConfig) -> Controll
         default_partitions=config.topic_defaults.partitions,
         default_replication=config.replication,
         default_configs=topic_configs(config.topic_defaults, config.min_insync),
+        first_level=config.level,
+        wanted_level=min(config.level, formatted.wanted_level),
     )
 
 

@@ -26,7 +26,7 @@ from barnabas.storage.disk.files import FileReader
 from formats.example import contents, opened, produce_again, unpack
 from formats.public_names import command_names, event_names, missing, python_names
 from formats.session import play
-from support.real_clusters import Home, home
+from support.real_clusters import Home, eventually, home
 from support.recipes import recipes, run, run_tests
 
 HERE = Path(__file__).resolve().parent
@@ -91,14 +91,18 @@ def open_and_compare(folder: Path, end: str, directory: Path) -> None:
         with opened(place) as where:
             compare(read(folder / "expected.json")[end], contents(**where))
         assert place.barnabas("verify", "barnabas-data").code == 0
-        assert [read_identity(FileReader(node)).level for node in data.glob("node-?")] == [FORMAT] * 3
+        assert formats_of(data) == [FORMAT] * 3
 
 
 def test_nodes_in_threads_migrate_their_data_too(stored: Path, tmp_path: Path) -> None:
     with home(tmp_path) as place:
         data = unpack(stored / "killed.tar.xz", place)
         with barnabas.Cluster(brokers=3, data=data, isolation="thread"):
-            assert [read_identity(FileReader(node)).level for node in data.glob("node-?")] == [FORMAT] * 3
+            assert eventually(lambda: formats_of(data) == [FORMAT] * 3)
+
+
+def formats_of(data: Path) -> list[int]:
+    return [read_identity(FileReader(node)).level for node in data.glob("node-?")]
 
 
 def compare(expected: dict[str, Any], found: dict[str, Any]) -> None:

@@ -93,8 +93,8 @@ def test_an_identity_is_read_as_written_and_every_damaged_bit_stops_the_node() -
 
 def test_a_newer_level_is_refused() -> None:
     on = disk()
-    write_identity(on, DirectoryIdentity("c1", 3, "d9", (), level=3))
-    with pytest.raises(ForeignDirectory, match="level 3"):
+    write_identity(on, DirectoryIdentity("c1", 3, "d9", (), level=4))
+    with pytest.raises(ForeignDirectory, match="level 4"):
         read_identity(on)
 
 

@@ -15,6 +15,7 @@ from typing import Any
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Incarnation, Message, Millis, Payload, Timer, node_of
 from barnabas.actors.lateness import Lateness
+from barnabas.actors.levels import Levels
 from barnabas.actors.messages.admin import AdminDone, CreateTopic, DeleteTopic
 from barnabas.actors.messages.consume import (
     EARLIEST,
@@ -51,6 +52,7 @@ class FakeContext(Context):
 
     me = Address("client/client")
     incarnation = Incarnation(7)
+    levels = Levels("client")
 
     @property
     def now(self) -> Millis:

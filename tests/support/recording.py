@@ -12,6 +12,7 @@ from typing import TypeVar
 from barnabas.actors.controlled_time import ControlledTime
 from barnabas.actors.kernel import Actor, Address, Context, Event, Incarnation, JobDone, Message, Millis, Timer
 from barnabas.actors.lateness import Lateness
+from barnabas.actors.levels import Levels
 from barnabas.actors.metadata.codec import encode_records
 from barnabas.actors.metadata.records import LeaderChanged
 from barnabas.actors.quorum.log import LogBase
@@ -35,6 +36,7 @@ class Recording(Context):
         self.events: list[Event] = []
         self.jobs: list[Job] = []
         self.stopped: str | None = None
+        self._levels = Levels(me.rpartition("/")[0])
 
     @property
     def me(self) -> Address:
@@ -51,6 +53,10 @@ class Recording(Context):
     @property
     def lateness(self) -> Lateness:
         return Lateness()
+
+    @property
+    def levels(self) -> Levels:
+        return self._levels
 
     @property
     def wall(self) -> Millis:

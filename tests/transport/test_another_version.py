@@ -10,13 +10,14 @@ import msgspec
 import pytest
 import zmq
 
+from barnabas import __version__
 from barnabas.actors.messages.envelope import VERSION
 from barnabas.client import Admin
 from barnabas.client.errors import NoBrokers
 from support.shells import ANY_PORT, LIMIT, start
 
 
-@pytest.mark.parametrize("version", [1, "0.3.0"])
+@pytest.mark.parametrize("version", [1, "9.0.0"])
 def test_a_node_answers_another_release_with_its_version_and_logs_it_once(version: int | str) -> None:
     log: list[str] = []
     with start(bind=ANY_PORT, log=log.append) as node, zmq.Context() as context, context.socket(zmq.DEALER) as old:
@@ -28,8 +29,9 @@ def test_a_node_answers_another_release_with_its_version_and_logs_it_once(versio
             assert msgspec.msgpack.decode(old.recv()) == [VERSION]
         named = "0.1.0" if version == 1 else version
         assert log == [
-            f"refused a node or client that asked this one: it runs Barnabas {named}, and this is Barnabas {VERSION}. "
-            "All nodes and clients of a cluster run the same version."
+            f"refused a node or client that asked this one: it runs Barnabas {named}, and this is Barnabas "
+            f"{__version__}. "
+            "These releases speak different protocols."
         ]
 
 
@@ -64,6 +66,6 @@ def test_a_client_names_both_versions() -> None:
         admin.list_topics(timeout=1.0)
     assert str(refused.value) == (
         f"this client cannot talk to the node at tcp://{place}: it runs Barnabas 9.0.0, and this is Barnabas "
-        f"{VERSION}. "
+        f"{__version__}. "
         "Install the same version"
     )

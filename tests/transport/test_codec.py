@@ -18,7 +18,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from barnabas import actors
+from barnabas import __version__, actors
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message, Payload
 from barnabas.actors.messages.admin import AdminRequest
@@ -188,7 +188,7 @@ def test_another_release_is_named_also_if_its_messages_are_unknown(version: int 
     for rest in ([], ["b1/broker", 5, "broker", 7, ["Unheard"]], ["b1/broker", 5, "broker", 7, ["Reborn"]]):
         with pytest.raises(AnotherVersion) as refused:
             Codec().decode([msgspec.msgpack.encode([version, *rest])])
-        assert str(refused.value) == f"it runs Barnabas {named}, and this is Barnabas {VERSION}"
+        assert str(refused.value) == f"it runs Barnabas {named}, and this is Barnabas {__version__}"
 
 
 def test_a_payload_too_few_or_too_many_is_told() -> None:

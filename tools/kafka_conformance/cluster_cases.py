@@ -14,6 +14,18 @@ def api_versions(scene: Scene, version: int) -> Cases:
         yield case, dict(client_software_name=name, client_software_version="1.0")
 
 
+def update_features(scene: Scene, version: int) -> Cases:
+    """Kafka and Barnabas have no feature in common, so the valid request changes nothing."""
+
+    def request(name: str, level: int = 1) -> Fields:
+        return dict(feature_updates=[dict(feature=name, max_version_level=level)], timeout_ms=10_000)
+
+    yield VALID, dict(feature_updates=[], timeout_ms=10_000)
+    yield UNKNOWN, request(scene.unknown)
+    yield EMPTY, request("")
+    yield WRONG, request(scene.unknown, -1)
+
+
 def describe_cluster(scene: Scene, version: int) -> Cases:
     """The request has no name, so the type of the endpoint takes its place."""
     for case, endpoint_type in ((VALID, 1), (UNKNOWN, 9), (EMPTY, 0), (WRONG, 2)):

@@ -27,7 +27,7 @@ from .event_loop import Cancellable, NodeInputs
 from .listener_state import ListenerState
 from .request_context import BROKER, Rejected, RequestContext, Unfinished
 from .short_produce import ShortProduce, short_produce
-from .supported_apis import SERVED_VERSIONS, handler_of
+from .supported_apis import SERVED_VERSIONS, SINCE_LEVEL, handler_of, waits_for_level
 from .wire import Malformed
 
 if TYPE_CHECKING:  # only clusters that allow faults load it
@@ -146,11 +146,13 @@ class Dispatcher:
         """
         self.state.counters.requests += 1
         key, version, correlation = _START.unpack_from(frame)
-        if version in SERVED_VERSIONS.get(key, ()):
+        served = version in SERVED_VERSIONS.get(key, ())
+        if served and not (SINCE_LEVEL and waits_for_level(key, self.state.view.image.level)):
             return not (connection.lost and key in LONG_POLLS)
         unknown = UnknownApi(key, version, correlation)
         if key == API_VERSIONS:
-            connection.send(unsupported_version(unknown))  # the only error response that every client can read
+            # The only error response that every client can read.
+            connection.send(unsupported_version(unknown, self.state.view.image.level))
         else:
             self._refuse(connection, "unknown", str(unknown))
         return False

@@ -1,9 +1,6 @@
 """The Kafka APIs that this cluster serves, with their handlers and the versions in ApiVersions responses.
 
-To serve another API, write a coroutine `async def name(request, request) -> response` in a module of `apis/`, using the
-generated classes in `messages/`. Each module has a family of APIs. Then add a line to the table below. From then on the
-API is advertised with the versions in `api_keys`. Finally run `python tools/kafka_compatibility.py`, which updates the
-page about compatibility, and add the API's cases to `tools/kafka_conformance`.
+CONTRIBUTING.md has the steps to serve another API.
 """
 
 from __future__ import annotations
@@ -12,6 +9,7 @@ from functools import cache
 from importlib import import_module
 from typing import NamedTuple
 
+from ...actors.levels import HIGHEST_LEVEL
 from .api_keys import APIS
 from .codec import Header
 from .request_context import Handler, handler
@@ -60,9 +58,13 @@ SERVED = {  # API -> module in `apis`; the coroutine is named like the generated
     "DescribeUserScramCredentials": "security",
     "SaslHandshake": "security",
     "SaslAuthenticate": "security",
+    "UpdateFeatures": "features",
 }
 
 SERVED_VERSIONS = {api.key: range(api.least, api.newest + 1) for api in APIS.values() if api.name in SERVED}
+
+SINCE_LEVEL: dict[str, int] = {}
+"""The APIs that need a cluster level above 1. Below it, they are neither advertised nor served."""
 
 SHOWN_FROM = {"Produce": 0}
 """Lowest versions that are advertised although this cluster does not serve them. Old releases of librdkafka only
@@ -79,18 +81,23 @@ class AdvertisedApi(NamedTuple):
     newest: int
 
 
-def shown() -> list[AdvertisedApi]:
-    """Return the advertised APIs, in the order of their keys."""
+def shown(level: int = HIGHEST_LEVEL) -> list[AdvertisedApi]:
+    """Return the APIs that are advertised at this cluster level, in the order of their keys."""
     return [
         AdvertisedApi(api.key, api.name, SHOWN_FROM.get(api.name, api.least), api.newest)
         for api in APIS.values()
-        if api.name in SERVED
+        if api.name in SERVED and not waits_for_level(api.key, level)
     ]
 
 
 def handler_of(header: Header) -> Handler:
     """Return the handler of a request for an API that is served."""
     return _handler(header.api.key)
+
+
+def waits_for_level(key: int, level: int) -> bool:
+    """Whether this API needs a higher cluster level."""
+    return SINCE_LEVEL.get(APIS[key].name, 1) > level
 
 
 @cache

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.kernel import Incarnation
+from barnabas.actors.levels import HIGHEST_LEVEL
 from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.metadata.codec import RECORDS, UnreadableMetadata, decode_batches, encode_records
 from barnabas.actors.metadata.records import (
-    LEVEL,
     BrokerDraining,
     BrokerFenced,
     BrokerRegistered,
@@ -18,6 +18,7 @@ from barnabas.actors.metadata.records import (
     BrokerUnfenced,
     ClusterDefaults,
     LeaderChanged,
+    LevelRaised,
     MetadataRecord,
     PartitionChanged,
     PartitionCreated,
@@ -47,6 +48,7 @@ ALL: list[MetadataRecord] = [
     BrokersConfigured(-1, {"log.retention.ms": "6"}),
     BrokerDraining(1, True),
     BrokerRemoved(1, 2),
+    LevelRaised(2),
 ]
 
 
@@ -76,4 +78,4 @@ def test_a_record_of_an_unknown_kind_is_not_guessed() -> None:
 
 def test_a_higher_level_is_refused() -> None:
     with pytest.raises(UnreadableMetadata, match="upgrade"):
-        decode_batches(encode_records([LeaderChanged(1, 1, [1], level=LEVEL + 1)]))
+        decode_batches(encode_records([LevelRaised(HIGHEST_LEVEL + 1)]))

@@ -1,0 +1,99 @@
+"""The level of real clusters: new ones, pinned ones, and the ways to raise it."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from barnabas import Cluster
+from barnabas.actors.errors import ErrorCode
+from barnabas.bench.kafka_connection import Closed
+from barnabas.cli.main import main
+from barnabas.cluster.config import local
+from barnabas.storage.checkpoint import read_identity
+from barnabas.storage.disk.files import FileReader
+from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
+from barnabas.transport.kafka.messages.describe_acls import KEY as DESCRIBE_ACLS
+from barnabas.transport.kafka.messages.describe_acls import DescribeAclsRequest
+from barnabas.transport.kafka.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
+from barnabas.transport.kafka.supported_apis import SINCE_LEVEL
+from support.kafka_client import KafkaClient
+from support.real_clusters import eventually
+
+
+def pinned(brokers: int = 3, data: Path | None = None) -> Cluster:
+    return Cluster(config=local(brokers).with_level(1), data=data, isolation="thread")
+
+
+def level_of(cluster: Cluster) -> int:
+    with cluster.admin() as admin:
+        return admin.describe_cluster().level
+
+
+def formats(cluster: Cluster) -> set[int]:
+    return {read_identity(FileReader(node)).level for node in cluster.directory.glob("node-?")}
+
+
+def test_a_new_cluster_has_the_newest_level() -> None:
+    with Cluster(brokers=3, isolation="thread") as cluster:
+        assert level_of(cluster) == 2
+        assert eventually(lambda: formats(cluster) == {3})
+
+
+def test_a_pin_is_kept_until_a_cluster_file_without_it_is_started(tmp_path: Path) -> None:
+    with pinned(1, tmp_path):
+        pass
+    with Cluster(brokers=1, data=tmp_path, isolation="thread") as cluster:
+        assert (level_of(cluster), formats(cluster)) == (1, {2})
+    assert "level" not in json.loads((tmp_path / "cluster.json").read_text())["config"]["cluster"], "0.2.0 refuses it"
+    with Cluster(config=local(1), data=tmp_path, isolation="thread") as cluster:
+        assert level_of(cluster) == 2
+
+
+def test_the_command_needs_all_nodes_and_says_what_cannot_be_undone(capsys: pytest.CaptureFixture[str]) -> None:
+    with pinned() as cluster:
+
+        def upgrade(*options: str) -> tuple[int, str]:
+            code = main(["cluster", "upgrade", "--bootstrap", cluster.bootstrap, *options])
+            return code, "".join(capsys.readouterr())
+
+        warning = "this cannot be undone: at level 2, releases before 0.3.0 cannot join it or open its data\n"
+        cluster.kill(3)
+        assert eventually(lambda: upgrade("--dry-run")[0] == 1)
+        code, said = upgrade()
+        assert code == 1 and "3 does not answer" in said
+        cluster.restart(3)
+        assert eventually(lambda: upgrade("--dry-run") == (0, f"the cluster can go from level 1 to level 2\n{warning}"))
+        assert formats(cluster) == {2}
+        assert upgrade() == (0, f"the cluster has gone from level 1 to level 2\n{warning}")
+        assert eventually(lambda: formats(cluster) == {3})
+        assert upgrade() == (0, "the cluster has level 2 already\n")
+        code, said = upgrade("--level", "1")
+        assert code == 1 and "a level never falls" in said
+
+
+def test_kafka_clients_see_and_raise_the_level_and_get_the_apis_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(SINCE_LEVEL, "DescribeAcls", 2)
+    with pinned() as cluster, KafkaClient(cluster.kafka.split(",")[2]) as client:
+
+        def seen() -> tuple[int, bool]:
+            answer = client.ask(ApiVersionsRequest("test", "1"))
+            [supported], [finalized] = answer.supported_features, answer.finalized_features
+            assert (supported.name, supported.min_version, supported.max_version) == (finalized.name, 1, 2)
+            return finalized.max_version_level, DESCRIBE_ACLS in {api.api_key for api in answer.api_keys}
+
+        def update(*levels: int, validate_only: bool = False) -> int:
+            updates = [FeatureUpdateKey("barnabas.level", level) for level in levels]
+            return client.ask(UpdateFeaturesRequest(10_000, updates, validate_only)).error_code
+
+        assert eventually(lambda: update(2, validate_only=True) == ErrorCode.NONE)
+        assert [update(3), update(0), update(2, 2)] == [
+            *[ErrorCode.INVALID_UPDATE_VERSION] * 2,
+            ErrorCode.INVALID_REQUEST,
+        ]
+        assert seen() == (1, False)
+        with KafkaClient(cluster.kafka.split(",")[2]) as early, pytest.raises(Closed):
+            early.ask(DescribeAclsRequest())
+        assert update(2) == ErrorCode.NONE
+        assert seen() == (2, True)
+        assert client.ask(DescribeAclsRequest()).error_code == ErrorCode.SECURITY_DISABLED
