@@ -25,6 +25,7 @@ from typing import Any
 
 from barnabas import Admin, Consumer, Producer
 from barnabas.cli.main import parser
+from formats import schemas
 from formats.example import DATA, ask, contents, leader_epochs, opened, produce_again, unpack
 from formats.public_names import command_lines, command_names, commands, event_names, python_names
 from formats.session import play
@@ -386,6 +387,7 @@ def main() -> None:
     target.mkdir(exist_ok=True)
     write_names(checkout, target)
     copy_files(checkout, target)
+    schemas.write(target)
     expected: dict[str, Any] = {}
     for name, write in (("stopped", write_stopped), ("killed", write_killed)):
         with tempfile.TemporaryDirectory(prefix="example-") as directory, home(Path(directory)) as place:
