@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from .invariants.groups import GroupsChecker
+from .invariants.levels import LevelsChecker
 from .invariants.log_contents import LogContentsChecker
 from .invariants.reassignments import ReassignmentsChecker
 from .invariants.snapshots import SnapshotsChecker
@@ -22,6 +23,7 @@ from .workload import Command, Workload
 from .workloads.changes import ChangesWorkload
 from .workloads.compacted_topic import CompactedTopicWorkload
 from .workloads.groups import GroupsWorkload
+from .workloads.levels import LevelsWorkload
 from .workloads.log import LogWorkload
 from .workloads.retention import RetentionWorkload
 
@@ -34,6 +36,7 @@ _ALL: tuple[type[Workload], ...] = (
     GroupsWorkload,
     RetentionWorkload,
     CompactedTopicWorkload,
+    LevelsWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""
@@ -43,7 +46,13 @@ def families(run: Simulation) -> list[Checker]:
     """Return the checkers that only some workloads need. They run after `quorum`, `metadata`, `copies`, `leaders` and
     `judge` of the run, and may use the results of these.
     """
-    return [ReassignmentsChecker(run.metadata), SnapshotsChecker(), GroupsChecker(run), LogContentsChecker(run)]
+    return [
+        ReassignmentsChecker(run.metadata),
+        SnapshotsChecker(),
+        GroupsChecker(run),
+        LogContentsChecker(run),
+        *[LevelsChecker(run)] * ("levels" in run.swarm.workloads),
+    ]
 
 
 def commands() -> tuple[type[Command], ...]:

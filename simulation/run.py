@@ -159,7 +159,7 @@ class Simulation:
         if swarm.beyond:
             return swarm
         for name, workload in list(WORKLOADS.items())[1:]:
-            if wanted is not None and name not in wanted:
+            if workload.on_request if wanted is None else name not in wanted:
                 continue
             random = self.world.random(f"swarm/workload/{name}")
             settings = workload.draw(random, swarm.shape)

@@ -70,6 +70,7 @@ class Workload:
     """
 
     name: ClassVar[str]
+    on_request: ClassVar[bool] = False  # the workload runs only if the options name it
 
     @classmethod
     def draw(cls, random: Random, shape: Shape) -> Settings | None:

@@ -30,6 +30,13 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "return False",
         ),
     ),
+    "level-while-down": (
+        Change(
+            "actors.controller.level_changes",
+            "for broker in sorted(image.brokers)}",
+            "for broker in sorted(image.brokers) if image.may_lead(broker)}",
+        ),
+    ),
     "first-back-leads": (
         Change(
             "actors.metadata.elr_election",

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from ..scenarios import disks, groups, replication, retention
+from ..scenarios import disks, groups, levels, replication, retention
 from ..scenarios.disks import PageCacheStage
 from ..scenarios.groups import GroupStage, stage
 from ..scenarios.replication import ScenarioStage
@@ -222,5 +222,9 @@ BUGS = (
     Bug(
         "records-above-unchecked", 0, "Barnabas 0.2.0", "a follower appends to records that nobody could compare",
         ("P2", "P5"), retention.a_tail_at_the_log_start_loses_power, retention.quiet_stage, rare=True,
+    ),
+    Bug(
+        "level-while-down", 0, "KIP-584", "the level is raised while an old broker is down",
+        ("LEVEL",), levels.an_old_broker_is_down, levels.UpgradeStage, rare=True,
     ),
 )  # fmt: skip

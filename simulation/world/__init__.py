@@ -134,7 +134,7 @@ class World:
         random = self.random(f"{name}/{host.life}")
         incarnation = Incarnation(random.getrandbits(62) | 1)
         boot = Boot(name, incarnation, host.disk, random)
-        host.node = Node(name, incarnation, host.disk, random, host.factory(boot))
+        host.node = Node(name, incarnation, host.disk, random, host.factory(boot), host.highest_level)
         self.note(f"start {name}")
         node = host.node
         host.listener = None if host.listen is None else host.listen(node)

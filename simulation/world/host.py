@@ -13,6 +13,7 @@ from typing import NamedTuple, Protocol
 import msgspec
 
 from ...actors.kernel import Actor, Incarnation, Millis
+from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.envelope import Envelope
 from ...actors.node import Node
 from ...storage.disk.interface import Flushable, FlushTask
@@ -92,6 +93,7 @@ class Host:
         self.disk = disk
         self.subscriptions = tuple(topics)  # topics of broadcasts, which the actor `subscriber` gets
         self.subscriber = ""
+        self.highest_level = HIGHEST_LEVEL  # the highest cluster level that the release on this machine knows
         self.clock = Clock()
         self.node: Node | None = None
         self.listen: Callable[[Node], Listener] | None = None  # makes the listener of a process; None: it has none

@@ -1,0 +1,37 @@
+"""Simulated clusters whose nodes know different cluster levels."""
+
+import pytest
+
+from barnabas.actors.kernel import Incarnation
+from barnabas.actors.messages.admin import RaiseLevel
+from barnabas.simulation.historic_bugs.bugs import named, rehearse
+from barnabas.simulation.oracle import Violation
+from barnabas.simulation.run import Options, Simulation
+from barnabas.simulation.scenarios.levels import UpgradeStage, an_old_broker_is_down
+from barnabas.simulation.scenarios.replication import play
+
+
+def test_the_level_waits_for_an_old_broker_that_is_down() -> None:
+    assert play(an_old_broker_is_down, 1, UpgradeStage).violations == []
+
+
+def test_a_level_that_does_not_wait_is_found() -> None:
+    assert rehearse(named("level-while-down")).found
+
+
+def test_a_message_that_its_receiver_does_not_know_is_found() -> None:
+    stage = UpgradeStage()
+    stage.open()
+    with pytest.raises(Violation, match="b2 knows level 1, and gets RaiseLevel"):
+        stage.forge("b1", "b2", RaiseLevel(1, Incarnation(1), 2))
+
+
+@pytest.mark.long
+def test_clusters_are_upgraded_under_random_faults() -> None:
+    operators = []
+    for seed in range(1, 5):
+        run = Simulation(seed, Options(workloads=("levels",)))
+        assert run.run(12) == []
+        operators.append(run.workloads["levels"])
+    assert any(operator.raised for operator in operators)
+    assert any("INVALID_UPDATE_VERSION" in operator.failures for operator in operators)
