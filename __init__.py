@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from .client import Producer as Producer
     from .cluster import Cluster as Cluster
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 _HOMES = {  # public name -> the layer that defines it
     "Admin": ".client",
