@@ -29,6 +29,7 @@ from ...storage.disk.interface import Disk, DiskFull, Generation, StorageError
 from ...storage.log.log import Log
 from ...storage.log.recovery import METADATA, Recovered, RecoverLog, topic_id_in
 from ...storage.log.settings import LogSettings
+from ...storage.log.tail_cache import TailBudget
 from ...storage.uuids import parse_uuid
 from ..events import broker as events
 from ..kernel import Context, JobDone, Millis
@@ -107,6 +108,7 @@ class Replicas:
         self.recovered_logs: dict[PartitionKey, Recovered] = {}
         self.unreadable: dict[PartitionKey, str] = {}  # directories that could not be read, with the reason
         self._read_errors: dict[PartitionKey, str] = {}  # errors of recovery jobs that `ensure` has not raised yet
+        self.tail_budget = TailBudget()
         self._jobs: set[str] = set()
         self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
@@ -230,6 +232,7 @@ class Replicas:
         if recovered is None:
             self._begin_anew(key, ctx.disk)
         log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)
+        log.chain.tail.budget = self.tail_budget
         log.cleaned = min(self._cleaned.get(key, 0), log.end)
         hw = self._watermarks.get(key, 0)
         replica = Replica(state.partition, topic.name, log, hw, min_insync, configs.max_message_bytes)
@@ -244,6 +247,7 @@ class Replicas:
         replica = self.open.pop(partition, None)
         if replica is None:
             return
+        replica.log.chain.tail.clear()
         key = _key(replica)
         gone = retired_name(directory_of(*key), DELETED, ctx.random)
         if ctx.disk.list(replica.log.directory):

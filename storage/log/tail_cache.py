@@ -3,8 +3,29 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import OrderedDict
 
 from ..disk.interface import Buffer
+
+MAX_CACHED_BYTES = 64 << 20
+"""The bytes in the tail caches of all logs of a broker. Older records come from the page cache or the disk."""
+
+
+class TailBudget:
+    """The memory that several caches share. When it is used up, the cache with the oldest last write is emptied."""
+
+    def __init__(self, max_bytes: int = MAX_CACHED_BYTES) -> None:
+        self.bytes = 0
+        self._max_bytes = max_bytes
+        self._sizes: OrderedDict[TailCache, int] = OrderedDict()  # of caches with batches; the last written is last
+
+    def resized(self, cache: TailCache, size: int) -> None:
+        """Note the new size of a cache, and empty caches until all fit."""
+        self.bytes += size - self._sizes.pop(cache, 0)
+        if size:
+            self._sizes[cache] = size
+            while self.bytes > self._max_bytes:
+                next(iter(self._sizes)).clear()
 
 
 class TailCache:
@@ -14,6 +35,7 @@ class TailCache:
 
     def __init__(self, max_bytes: int) -> None:
         self.max_bytes = max_bytes
+        self.budget = TailBudget(max_bytes)  # the owner of several logs replaces it while the cache is empty
         self.clear()
 
     def clear(self) -> None:
@@ -21,6 +43,7 @@ class TailCache:
         self._lasts: list[int] = []
         self._batches: list[Buffer] = []
         self._bytes = 0
+        self.budget.resized(self, 0)
 
     def add(self, base: int, last: int, batch: Buffer) -> None:
         """Add the next batch. The caller must not change it afterwards."""
@@ -28,10 +51,12 @@ class TailCache:
         self._lasts.append(last)
         self._batches.append(batch)
         self._bytes += len(batch)
-        if self._bytes <= self.max_bytes:
-            return
+        if self._bytes > self.max_bytes:
+            self._shrink(max(self.max_bytes // 2, len(batch) if len(batch) <= self.max_bytes else 0))
+        self.budget.resized(self, self._bytes)
+
+    def _shrink(self, keep: int) -> None:
         gone = 0
-        keep = max(self.max_bytes // 2, len(batch) if len(batch) <= self.max_bytes else 0)
         while self._bytes > keep:
             self._bytes -= len(self._batches[gone])
             gone += 1
@@ -60,9 +85,11 @@ class TailCache:
         gone = bisect_left(self._bases, offset)
         self._bytes -= sum(map(len, self._batches[:gone]))
         del self._bases[:gone], self._lasts[:gone], self._batches[:gone]
+        self.budget.resized(self, self._bytes)
 
     def truncate(self, end: int) -> None:
         """Drop the batches that reach `end` or beyond."""
         keep = bisect_left(self._lasts, end)
         self._bytes -= sum(map(len, self._batches[keep:]))
         del self._bases[keep:], self._lasts[keep:], self._batches[keep:]
+        self.budget.resized(self, self._bytes)

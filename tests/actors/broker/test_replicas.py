@@ -20,7 +20,9 @@ from barnabas.storage.checkpoint import HIGH_WATERMARKS, RECOVERY_POINTS, read_o
 from barnabas.storage.disk.interface import JobId, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.recovery import topic_id_in
+from barnabas.storage.log.tail_cache import MAX_CACHED_BYTES
 from barnabas.storage.uuids import parse_uuid
+from support.limits import at_limit
 from support.logs import P0, WALL_MS, batch, content
 from support.recording import Recording
 
@@ -520,3 +522,19 @@ def test_a_log_that_begins_leaves_what_the_files_say_of_others() -> None:
     assert read_offsets(ctx.disk, RECOVERY_POINTS).offsets == {("orders", 0): 3}
     opened(ctx, replicas, OTHER)
     assert read_offsets(ctx.disk, RECOVERY_POINTS).offsets == {}
+
+
+@at_limit("tail_cache.MAX_CACHED_BYTES")
+def test_the_tail_caches_of_all_replicas_share_one_budget() -> None:
+    ctx, metadata, data = Recording(), image(), batch("x" * 1_000_000)
+    metadata.apply([PartitionCreated(Partition(P0.topic, index), [1], [1], 1) for index in range(1, 80)], metadata.end)
+    replicas = recover(ctx)
+    logs = [replicas.ensure(state, metadata, ctx).log for state in metadata.partitions.values()]
+    for log in logs:
+        log.append(bytes(data), 0, WALL_MS)
+    fitting = MAX_CACHED_BYTES // len(data)
+    assert [log.chain.tail.covers(0) for log in logs] == [False] * (80 - fitting) + [True] * fitting
+    assert len(logs[0].read(0, 2 << 20, limit=1)) == len(data)
+    for partition in metadata.partitions:
+        replicas.delete(partition, ctx)
+    assert replicas.tail_budget.bytes == 0
