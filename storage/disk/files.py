@@ -6,36 +6,18 @@ The disk uses one descriptor of a file for appending and for reading. It may clo
 
 from __future__ import annotations
 
-import errno
 import itertools
 import os
-import resource
 from collections import OrderedDict
 from collections.abc import Container
 from pathlib import Path
 
-from .flush import System, sentence
+from .flush import OUT_OF_DESCRIPTORS, System, sentence
 from .interface import StorageError
 from .path_tree import PathTree
 from .unsynced import RESERVED, checked, checked_directory, moved
 
-OUT_OF_DESCRIPTORS = {errno.EMFILE, errno.ENFILE}
 LOOKED_AT = 16  # the number of oldest files among which a clean one is searched
-
-
-def open_file_limit() -> int:
-    """Raise the descriptor limit of this process, at most to 65,536. Returns the share for log files: half, at most
-    4,096.
-    """
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    ceiling = 65_536 if hard == resource.RLIM_INFINITY else min(hard, 65_536)
-    if soft != resource.RLIM_INFINITY and soft < ceiling:
-        try:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (ceiling, hard))
-            soft = ceiling
-        except (ValueError, OSError):
-            pass  # macOS reports "unlimited" but enforces kern.maxfilesperproc: keep the present limit
-    return 4_096 if soft == resource.RLIM_INFINITY else max(16, min(4_096, soft // 2))
 
 
 class FileReader:
@@ -142,17 +124,20 @@ class OpenFiles:
         while len(self._files) >= self.limit:
             self._drop_one()
         flags |= os.O_RDWR | os.O_APPEND | os.O_CLOEXEC
+        file = self._files[path] = OpenFile(self.descriptor(path, flags))
+        self._tree.add(path)
+        return file
+
+    def descriptor(self, path: str, flags: int) -> int:
+        """Open a file for the caller. If no descriptor is left, close half of the open files first. Raises OSError."""
         try:
-            fd = os.open(f"{self._root}/{path}", flags, 0o644)
+            return os.open(f"{self._root}/{path}", flags, 0o644)
         except OSError as error:
             if error.errno not in OUT_OF_DESCRIPTORS or not self._files:
                 raise
-            for _ in range((len(self._files) + 1) // 2):
-                self._drop_one()
-            fd = os.open(f"{self._root}/{path}", flags, 0o644)
-        file = self._files[path] = OpenFile(fd)
-        self._tree.add(path)
-        return file
+        for _ in range((len(self._files) + 1) // 2):
+            self._drop_one()
+        return os.open(f"{self._root}/{path}", flags, 0o644)
 
     def move(self, old: str, new: str) -> None:
         """Note the new name of a file or directory. Open descriptors stay valid."""

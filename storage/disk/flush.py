@@ -16,15 +16,17 @@ the other, 1.5 ms in parallel. Many files are synced with one call for the whole
 parallel where this call is not possible.
 
 Every error is final. The kernel reports a lost page once and then marks it as clean, so a second fsync would report
-success without the data.
+success without the data. A lack of descriptors is no such error, so the flush waits for one.
 """
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
@@ -35,6 +37,9 @@ from .path_tree import PathTree
 from .syncfs import FileSystemSync, syncfs, syncfs_suffices, unwritten_bytes
 from .unsynced import ancestors, moved
 
+OUT_OF_DESCRIPTORS = {errno.EMFILE, errno.ENFILE}
+DESCRIPTOR_TRIES = 3_000
+DESCRIPTOR_PAUSE_S = 0.01
 THREADS = 8
 SPARE_INODES = 1000
 FEW = 4  # above this number of files, one call for the whole file system is cheaper
@@ -258,12 +263,10 @@ class RealFlush:
     def _sync_content(self, target: FlushTarget) -> None:
         if target.fd is not None:
             self._sync(target, target.fd, self._system.sync_file)
+            os.close(target.fd)  # the next targets may need a descriptor
+            target.fd = None
             return
-        with self._rename_lock:
-            if target.gone:
-                return
-            path = target.temporary if isinstance(target, Pending) else target.path
-            fd = self._open(path)
+        fd = self._open(target)
         if fd is None:
             return
         try:
@@ -291,10 +294,7 @@ class RealFlush:
                     self._note(target)
 
     def _sync_directory(self, target: FlushTarget) -> None:
-        with self._rename_lock:
-            if target.gone:
-                return
-            fd = self._open(target.path)
+        fd = self._open(target)
         if fd is None:
             return
         try:
@@ -302,13 +302,21 @@ class RealFlush:
         finally:
             os.close(fd)
 
-    def _open(self, path: str) -> int | None:
-        """Open a path. Returns None if the file is missing in an isolated directory."""
-        try:
-            return os.open(f"{self._root}/{path}", os.O_RDONLY | os.O_CLOEXEC)
-        except OSError as error:
-            self._leave_out(path, error)
-            return None
+    def _open(self, target: FlushTarget) -> int | None:
+        """Open a target. Returns None if it was deleted, or is missing in an isolated directory."""
+        for tries_left in reversed(range(DESCRIPTOR_TRIES)):
+            with self._rename_lock:
+                if target.gone:
+                    break
+                path = target.temporary if isinstance(target, Pending) else target.path
+                try:
+                    return os.open(f"{self._root}/{path}", os.O_RDONLY | os.O_CLOEXEC)
+                except OSError as error:
+                    if error.errno not in OUT_OF_DESCRIPTORS or not tries_left:
+                        self._leave_out(path, error)
+                        break
+            time.sleep(DESCRIPTOR_PAUSE_S)
+        return None
 
     def _leave_out(self, path: str, error: OSError) -> None:
         """Report a missing file in an isolated directory. In any other directory this raises the error."""

@@ -35,8 +35,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
-from .files import OUT_OF_DESCRIPTORS, FileReader, OpenFile, OpenFiles, open_file_limit
-from .flush import FlushTarget, FlushThreads, Pending, RealFlush, System, sentence
+from .descriptors import descriptor_budget
+from .files import FileReader, OpenFile, OpenFiles
+from .flush import OUT_OF_DESCRIPTORS, FlushTarget, FlushThreads, Pending, RealFlush, System, sentence
 from .held_files import FileHold, FileHolds
 from .interface import ONE_BUFFER, Buffer, DiskFull, FlushTask, Generation, OutOfDescriptors, StorageError
 from .path_tree import parent
@@ -51,6 +52,7 @@ REFUSED = {errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.EEXIST, errno.ENAMET
 BUFFERS_PER_CALL = 1024  # IOV_MAX on Linux and macOS
 FREE_IS_TRUE_FOR = 1.0
 DELETED_SHARE = 8  # one of this many descriptors may belong to a deleted file that a client still reads
+REAPED_SHARE = 4  # and one of this many to a deleted file whose space is not free yet
 
 F = TypeVar("F")
 
@@ -72,13 +74,13 @@ class RealDisk(FileReader):
         self._clock = clock
         self._failure: str | None = None
         self._unsynced = Unsynced()
-        self._open = OpenFiles(self._root, open_files or open_file_limit(), self._unsynced.files)
+        self._open = OpenFiles(self._root, open_files or descriptor_budget().files, self._unsynced.files)
         self._overlay = PendingReplaces()
         self._isolated: set[str] = set()
         self._unflushed: dict[str, str] = {}
         self._temporary = itertools.count()
         self._flush: RealFlush | None = None  # the flush in progress
-        self._reaper = Reaper()
+        self._reaper = Reaper(max(1, self._open.limit // REAPED_SHARE))
         self._holds = FileHolds(self._root, self, self._reaper, max(1, self._open.limit // DELETED_SHARE))
         self._rename_lock = threading.Lock()  # held while names change that a flush may be using
         self._threads = FlushThreads()
@@ -471,7 +473,9 @@ class RealDisk(FileReader):
     def _write_temporary(self, pending: Pending) -> None:
         full = f"{self._root}/{pending.temporary}"
         try:
-            fd = self._make(full, lambda flags: os.open(full, os.O_WRONLY | os.O_CLOEXEC | flags, 0o644))
+            fd = self._make(
+                full, lambda flags: self._open.descriptor(pending.temporary, os.O_WRONLY | os.O_CLOEXEC | flags)
+            )
             try:
                 self._write_all(fd, [pending.data])
             finally:

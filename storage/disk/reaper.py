@@ -22,9 +22,10 @@ PAUSE_S = 0.02
 
 
 class Reaper:
-    """A single thread, started with the first large file."""
+    """A single thread, started with the first large file. If `most` files wait for it, others are freed at once."""
 
-    def __init__(self) -> None:
+    def __init__(self, most: int) -> None:
+        self._places = threading.Semaphore(most)
         self._thread: ThreadPoolExecutor | None = None
         self._closing = threading.Event()
 
@@ -50,7 +51,7 @@ class Reaper:
     def free(self, fd: int) -> None:
         """Close a file that was unlinked, and free its space, unless it has a hard link elsewhere."""
         status = os.fstat(fd)
-        if self._closing.is_set() or status.st_size <= SMALL or status.st_nlink:
+        if self._closing.is_set() or status.st_size <= SMALL or status.st_nlink or not self._places.acquire(False):
             os.close(fd)
             return
         if self._thread is None:
@@ -72,3 +73,4 @@ class Reaper:
                     os.ftruncate(fd, size)
         finally:
             os.close(fd)
+            self._places.release()

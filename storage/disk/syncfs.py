@@ -114,7 +114,10 @@ class FileSystemSync:
         if self._fd < 0 or (now < self._not_before and files * self._seconds_per_file <= self._slow):
             return False
         if now - self._little[0] >= LOOK_SECONDS:
-            self._little = (now, self._unwritten() <= LITTLE)
+            try:
+                self._little = (now, self._unwritten() <= LITTLE)
+            except OSError:  # no descriptor is left to ask, and `sync` needs none
+                return True
         return self._little[1]
 
     def sync(self) -> None:

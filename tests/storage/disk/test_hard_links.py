@@ -25,7 +25,7 @@ def test_deleting_a_large_file_does_not_cut_the_other_name(tmp_path):
         with (tmp_path / name).open("wb") as file:
             file.truncate(2 * reaper.SLICE)
     os.link(tmp_path / "kept", tmp_path / "log")
-    with closing(reaper.Reaper()) as deleting, (tmp_path / "alone").open("rb") as alone:
+    with closing(reaper.Reaper(1)) as deleting, (tmp_path / "alone").open("rb") as alone:
         deleting.unlink(str(tmp_path / "log"))
         deleting.unlink(str(tmp_path / "alone"))  # files are cut in order, so this one shows that the other is done
         assert eventually(lambda: os.fstat(alone.fileno()).st_size == reaper.SLICE, 60)
