@@ -20,6 +20,7 @@ from ..storage.disk.memory import MemoryDisk
 from ..transport.codec import AnotherVersion
 from ..transport.node_loop import CLIENT, Ending, NodeLoop
 from .errors import BarnabasError, ForkedClient
+from .internals.descriptor_shares import DescriptorShare
 from .internals.fork_guard import forks
 
 
@@ -38,23 +39,26 @@ class ZeroMqRuntime:
         self._failure = ""
 
     def start(self, make: Callable[[], Actor]) -> None:
-        """Create the actor, and start to run it in a thread."""
+        """Create the actor, and start to run it in a thread. Raises BarnabasError if descriptors are lacking."""
         assert self._node_loop is None, "a runtime starts once"
         actor = make()
         leadership = getattr(actor, "leadership", None)
         self._leadership = leadership if isinstance(leadership, LeadershipCache) else None
         random = Random()
         node = Node(CLIENT, Incarnation(random.getrandbits(62) | 1), MemoryDisk(random), random, {CLIENT: actor})
+        share = DescriptorShare()
+        frugal = share.context is not None
         self._node_loop = NodeLoop(
             node,
             topics={TOPIC_LEADERSHIP: CLIENT},
-            watch_all=True,
-            on_turn=self._follow,
+            watch_all=not frugal,
+            shared_context=share.context,
+            on_turn=None if frugal else self._follow,
             on_another_version=self._refused,
             on_redirected=self._redirected,
         )
         self._thread = threading.Thread(
-            target=self._run, args=(self._node_loop,), name=f"barnabas {type(actor).__name__}", daemon=True
+            target=self._run, args=(self._node_loop, share), name=f"barnabas {type(actor).__name__}", daemon=True
         )
         self._thread.start()
 
@@ -102,12 +106,14 @@ class ZeroMqRuntime:
                 f"this client cannot talk to the node at {place}: {error}. Install the same version"
             )
 
-    def _run(self, node_loop: NodeLoop) -> None:
+    def _run(self, node_loop: NodeLoop, share: DescriptorShare) -> None:
         try:
             ended = node_loop.run()
         except BaseException as error:  # for example, no file descriptor is left for the event loop
             self._fail(f"{type(error).__name__}: {error}")
             raise
+        finally:
+            share.release()
         if ended.how is not Ending.CLOSED:
             self._fail(ended.reason)
 

@@ -50,6 +50,7 @@ from ..storage.disk.interface import Flushable, Generation, JobId, StorageError
 from .background_work import BackgroundWork
 from .clock import monotonic_ns, now_and_wall
 from .codec import AnotherVersion, ProtocolError
+from .zmq_sockets.options import SharedContext
 from .zmq_sockets.send_budget import Counters
 from .zmq_sockets.sockets import Sockets
 
@@ -161,6 +162,7 @@ class NodeLoop:
     dial                 endpoint -> the address to connect to instead, for a proxy in between
     watch                endpoints of peers whose death must be detected; `watch()` adds more
     watch_all            detect the death of every peer that this node sends requests to
+    shared_context       a ZeroMQ context that the caller ends. Descriptors are scarce then, so uvloop is not used
     listener             the listener for Kafka clients
     on_turn              called on the loop after each turn. It can read what the actors have learned, and subscribe or
                          watch
@@ -183,6 +185,7 @@ class NodeLoop:
         topics: Mapping[str, str] | None = None,
         watch: Sequence[str] = (),
         watch_all: bool = False,
+        shared_context: SharedContext | None = None,
         insecure: bool = False,
         dial: Mapping[str, str] | None = None,
         listener: ClientListener | None = None,
@@ -207,6 +210,7 @@ class NodeLoop:
         self._topics = dict(topics or {})
         self._first_watched = tuple(watch)
         self._watch_all = watch_all
+        self._shared_context = shared_context
         self._insecure = insecure
         self._dial = dict(dial or {})
         self._listener = listener
@@ -286,7 +290,7 @@ class NodeLoop:
 
     def run(self) -> Ended:
         """Run the node until its end, in a new event loop (uvloop's, if it is installed). Raises TransportError."""
-        with asyncio.Runner(loop_factory=loop_factory()) as runner:
+        with asyncio.Runner(loop_factory=loop_factory() if self._shared_context is None else None) as runner:
             return runner.run(self.serve())
 
     async def serve(self) -> Ended:
@@ -297,7 +301,13 @@ class NodeLoop:
         loop.set_exception_handler(self._escaped)
         over = self._finished = loop.create_future()
         self._sockets = Sockets(
-            loop, self, self._topics, watch_all=self._watch_all, insecure=self._insecure, dial=self._dial
+            loop,
+            self,
+            self._topics,
+            watch_all=self._watch_all,
+            insecure=self._insecure,
+            dial=self._dial,
+            shared_context=self._shared_context,
         )
         try:
             if self.ended is None:

@@ -98,3 +98,33 @@ def test_asyncio_clients_lose_and_double_nothing_while_the_leader_is_killed(clus
                 await admin.describe_topics(["killed"])
 
     asyncio.run(asyncio.wait_for(main(), 60))
+
+
+MANY_CLIENTS = """
+import resource, sys
+resource.setrlimit(resource.RLIMIT_NOFILE, (256, {hard}))
+from barnabas import Consumer, Producer
+from barnabas.client.errors import BarnabasError
+for _ in range(2):  # closed clients give their descriptors back
+    clients = [Consumer("{bootstrap}", "{topic}")]
+    try:
+        while len(clients) < 30:
+            clients.append(Producer("{bootstrap}"))
+            for future in [clients[-1].send("{topic}", b"x", partition=index) for index in range(3)]:
+                future.result(60)
+    except BarnabasError as error:
+        assert "ulimit -n" in str(error), error
+    assert clients[0].poll(60)
+    print(len(clients))
+    for client in reversed(clients):
+        client.close()
+"""
+
+
+@pytest.mark.parametrize(("hard", "expected"), [(256, range(20, 30)), (2048, [30])])
+def test_twenty_clients_work_with_256_descriptors_and_too_many_get_an_error(cluster, house, hard, expected) -> None:
+    cluster.create_topic(topic := f"many-{hard}", partitions=3)
+    program = house.python(MANY_CLIENTS.format(hard=hard, bootstrap=cluster.bootstrap, topic=topic))
+    out, err = program.communicate(timeout=240)
+    assert (program.returncode, err) == (0, "")
+    assert [int(count) in expected for count in out.split()] == [True, True]

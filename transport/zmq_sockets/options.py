@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ipaddress import ip_address
+from typing import TypeAlias
 
 import zmq
 
@@ -16,6 +17,8 @@ OLDEST_ZEROMQ = (4, 3, 5)
 # connected at the same time had to wait for TCP's next attempt after 1 s, 3 s or 7 s. The operating system may have a
 # lower limit (somaxconn).
 BACKLOG = 4_096
+
+SharedContext: TypeAlias = "zmq.Context[zmq.Socket[bytes]]"
 
 _ALL = {
     zmq.LINGER: 0,
@@ -48,6 +51,13 @@ def new_context() -> zmq.Context[zmq.Socket[bytes]]:
         wanted = ".".join(map(str, OLDEST_ZEROMQ))
         raise TransportError(f"ZeroMQ {zmq.zmq_version()} has known holes, expected {wanted} or later: update pyzmq")
     return zmq.Context()
+
+
+def started_context() -> SharedContext:
+    """Create a context that has opened its descriptors. Otherwise it does that with its first socket."""
+    context = new_context()
+    context.socket(zmq.PAIR).close()
+    return context
 
 
 def new_socket(context: zmq.Context[zmq.Socket[bytes]], kind: int, endpoint: str) -> zmq.Socket[bytes]:

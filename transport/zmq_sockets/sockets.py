@@ -120,6 +120,7 @@ class Sockets:
         watch_all: bool = False,
         insecure: bool = False,
         dial: Mapping[str, str] | None = None,
+        shared_context: zmq.Context[zmq.Socket[bytes]] | None = None,
     ) -> None:
         self.counters = Counters()
         self._loop = loop
@@ -128,7 +129,8 @@ class Sockets:
         self._watch_all = watch_all
         self._insecure = insecure
         self._dial = dict(dial or {})  # endpoint -> the address to connect to instead, for a proxy
-        self._context = new_context()
+        self._context = new_context() if shared_context is None else shared_context
+        self._owns_context = shared_context is None
         self._codec = Codec()
         self._routes: Routes | None = None  # None: this node does not listen
         self._router: _Line | None = None
@@ -292,7 +294,8 @@ class Sockets:
             self._forget(line, linger_ms)
         self.readable.clear()
         self.touched.clear()
-        self._context.term()
+        if self._owns_context:
+            self._context.term()
 
     # --- Internal ---
 
