@@ -152,7 +152,7 @@ class Broker(Actor):
         )
         self.metadata = MetadataFollower(config.cluster_id, config.controllers)
         self.metadata.image.static_configs = config.static_configs
-        self.replica_manager = Replicas()
+        self.replica_manager = Replicas(config.id)
         self.offline_replicas = OfflineReplicas(
             config.id,
             config.controllers,

@@ -100,7 +100,7 @@ class BrokerLifecycle:
     def register(
         self,
         recovered: list[RecoveredReplica],
-        nameless: bool,
+        nameless: list[RecoveredReplica],
         same_boot: bool,
         clean_epoch: int,
         ctx: Context,
@@ -109,8 +109,7 @@ class BrokerLifecycle:
     ) -> None:
         """Register after all logs have been read.
 
-        If the topic of a log is not known (`nameless`), the data directory is registered as a new one. The registration
-        is sent only when `life`, the count of starts, is durable at flush generation `after`.
+        The registration is sent only when `life`, the count of starts, is durable at flush generation `after`.
         """
         self._after = after
         self.state = "registering"
@@ -128,6 +127,7 @@ class BrokerLifecycle:
             clean_epoch,
             life,
             self.listeners,
+            nameless=nameless,
         )
         self._ask(ctx)
 

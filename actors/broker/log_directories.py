@@ -10,9 +10,11 @@ is never opened again.
 
 from __future__ import annotations
 
+import re
 from random import Random
 
 from ...storage.disk.interface import MAX_FILE_NAME
+from ...storage.uuids import format_uuid
 
 PartitionKey = tuple[str, int]
 
@@ -39,6 +41,11 @@ def key_of(directory: str) -> PartitionKey | None:
 def name_by_id(topic_id: bytes) -> str:
     """Return the replacement for a topic name whose directory is already in use. No topic can have this name."""
     return f"@{topic_id.hex()}"
+
+
+def topic_in_name(name: str) -> str:
+    """Return the topic's name, or its id if the name comes from `name_by_id`."""
+    return format_uuid(bytes.fromhex(name[1:])) if re.fullmatch("@[0-9a-f]{32}", name) else name
 
 
 def retired_name(directory: str, why: str, random: Random) -> str:

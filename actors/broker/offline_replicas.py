@@ -10,6 +10,7 @@ its next start.
 A full disk or a lack of file descriptors may be temporary. If a necessary write fails for this reason, the replica is
 closed in the same way. When there is room again and all earlier writes are durable, the broker reads the log again,
 opens it, and reports this to the controller. (If it is enough to refuse a request, nothing is closed: see `writes`.)
+A log that has lost its topic id is read again in the same way.
 
 A failed write or flush concerns the whole disk, because the kernel may have dropped other pages too. A lack of memory
 concerns the whole process. These errors are raised again and stop the node.
@@ -30,7 +31,7 @@ from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
 from ..replication.replica import Replica
 from .lifecycle import BrokerLifecycle
-from .replicas import Replicas
+from .replicas import NamelessLog, Replicas
 from .writes import room_for_records
 
 
@@ -85,7 +86,7 @@ class OfflineReplicas:
         cause, details = _described(error)
         state = image.partitions.get(partition)
         if state is not None and self._broker in state.replicas:  # otherwise its files were to be deleted anyway
-            passes = isinstance(error, DiskFull | OutOfDescriptors)
+            passes = isinstance(error, DiskFull | OutOfDescriptors | NamelessLog)
             self._offline[partition] = _Offline(cause, passes, ctx.disk.flush_lazy())
         name = image.name(partition) if replica is None else f"{replica.topic}-{partition.index}"
         ctx.emit(events.ReplicaOffline(broker=self._broker, partition=name, traceback=details, cause=cause))

@@ -40,7 +40,16 @@ from ..metadata.state import PartitionState, TopicState
 from ..metadata.topic_configs import TopicConfigs
 from ..replication.replica import Replica
 from ..replication.round_robin import RoundRobin
-from .log_directories import DAMAGED, DELETED, PartitionKey, directory_of, key_of, name_by_id, retired_name
+from .log_directories import (
+    DAMAGED,
+    DELETED,
+    PartitionKey,
+    directory_of,
+    key_of,
+    name_by_id,
+    retired_name,
+    topic_in_name,
+)
 
 FILES = (RECOVERY_POINTS, HIGH_WATERMARKS, LOG_STARTS, CLEANED)
 
@@ -86,6 +95,10 @@ def _key(replica: Replica) -> PartitionKey:
     return key
 
 
+class NamelessLog(StorageError):
+    """A log has lost its topic id. The replica is offline until the id is back, or until others have its records."""
+
+
 class Collected(NamedTuple):
     """The new contents of the four checkpoint files, as far as this round has collected them."""
 
@@ -103,7 +116,8 @@ class Collected(NamedTuple):
 class Replicas:
     """All replicas of one broker. `recovered_logs` has the logs that were read at the start and are not opened yet."""
 
-    def __init__(self) -> None:
+    def __init__(self, broker: int) -> None:
+        self._broker = broker
         self.open: dict[Partition, Replica] = {}
         self.recovered_logs: dict[PartitionKey, Recovered] = {}
         self.unreadable: dict[PartitionKey, str] = {}  # directories that could not be read, with the reason
@@ -167,38 +181,47 @@ class Replicas:
             self.unreadable[key] = self._read_errors[key] = done.error or "it could not be read"
         return True
 
-    def claims(self, disk: Disk) -> tuple[list[RecoveredReplica], bool]:
-        """Return the state of each replica for the registration, and whether the topic of some log is unknown.
-
-        If the topic id of a directory cannot be read, the broker cannot report this replica, and its whole data
-        directory proves nothing. The same applies if the file with the id is missing although records were durable,
-        which a recovery point above 0 shows. With a recovery point of 0, the log was never flushed, so the cluster does
-        not depend on its records.
+    def claims(self, disk: Disk) -> tuple[list[RecoveredReplica], list[RecoveredReplica]]:
+        """Return the state of each replica for the registration: those with a topic id, and the nameless ones.
 
         Two directories with the same topic id are a log and a copy that an administrator has made. It is not known yet
         which is which, so the one with fewer records is reported.
         """
         claims: dict[Partition, RecoveredReplica] = {}
-        nameless = False
+        nameless = []
         for key in sorted({*self.recovered_logs, *self.unreadable}):
             found = self.recovered_logs.get(key)
             try:
                 topic_id = topic_id_in(disk, directory_of(*key)) if found is None else found.topic_id
+                if topic_id is None and not self._has_lost_its_id(key, disk):
+                    continue
             except StorageError:
-                nameless = True
-                continue
-            if topic_id is None:
-                flushed = (self._recovery_points or {}).get(key, 0) > 0
-                nameless = nameless or flushed or disk.size(f"{directory_of(*key)}/{METADATA}") is not None
-                continue
-            partition = Partition(TopicId(topic_id), key[1])
+                topic_id = None
+            partition = Partition(TopicId(topic_id or topic_in_name(key[0])), key[1])
             if found is None:
                 claim = RecoveredReplica(partition, -1, True, self.unreadable[key])
             else:
                 cut = found.truncated_bytes > 0
                 claim = RecoveredReplica(partition, found.end, True, found.corrupt or "", found.last_epoch, cut)
-            claims[partition] = min(claims.get(partition, claim), claim, key=_worth)
+            if topic_id is None:
+                nameless.append(claim)
+            else:
+                claims[partition] = min(claims.get(partition, claim), claim, key=_worth)
         return list(claims.values()), nameless
+
+    def _has_lost_its_id(self, key: PartitionKey, disk: Disk) -> bool:
+        """Whether a directory without a topic id once had one. With a recovery point of 0 and no file for the id, the
+        log was never flushed, so the cluster does not depend on its records.
+        """
+        flushed = (self._recovery_points or {}).get(key, 0) > 0
+        return flushed or disk.size(f"{directory_of(*key)}/{METADATA}") is not None
+
+    def _is_nameless(self, key: PartitionKey, disk: Disk) -> bool:
+        found = self.recovered_logs.get(key)
+        return found is not None and found.topic_id is None and self._has_lost_its_id(key, disk)
+
+    def _counts_on_me(self, state: PartitionState) -> bool:
+        return self._broker in state.isr or self._broker in state.elr
 
     # --- Opening and closing ---
 
@@ -220,6 +243,8 @@ class Replicas:
         if key in self._read_errors:  # the files may be intact, so an empty log must not replace them
             raise StorageError(self._read_errors.pop(key))
         directory = directory_of(*key)
+        if self._is_nameless(key, ctx.disk):
+            self._set_nameless_aside(directory, state, image, ctx)
         recovered = self.recovered_logs.pop(key, None)
         topic_id = parse_uuid(state.partition.topic)
         foreign = recovered is not None and recovered.topic_id != state.partition.topic
@@ -239,6 +264,17 @@ class Replicas:
         replica.record_rules = configs.record_rules
         self.open[state.partition] = replica
         return replica
+
+    def _set_nameless_aside(self, directory: str, state: PartitionState, image: MetadataImage, ctx: Context) -> None:
+        """Make room for a new copy of a log. Raises NamelessLog if the cluster may need the records of this one."""
+        cause = f"{directory}/{METADATA} is missing or damaged"
+        if self._counts_on_me(state):
+            raise NamelessLog(
+                f"{cause}: write the lines `version: 0` and `topic_id: {state.partition.topic}` into it, or remove the "
+                "directory if it belongs to an earlier topic with this name"
+            )
+        name, aside = image.name(state.partition), self.set_aside(directory, ctx)
+        ctx.emit(events.LogQuarantined(broker=self._broker, partition=name, directory=aside, cause=cause))
 
     def delete(self, partition: Partition, ctx: Context) -> None:
         """Delete a replica whose topic is gone. Its directory is first renamed and then deleted; after a crash in
@@ -294,11 +330,15 @@ class Replicas:
             ctx.submit(RecoverLog(directory, recovery_point=point, log_start=self._starts.get(key, 0)))
 
     def recovered_again(self, partition: Partition, image: MetadataImage, disk: Disk) -> str | None:
-        """Return what is wrong with a log that was read again. Empty: it may be opened. None: it is not read yet."""
+        """Return what is wrong with a log that was read again. Empty: it may be opened. None: ask again later."""
         topic = image.topics.get(partition.topic)
         key = None if topic is None else self._key_for(topic, partition.index, disk)
         found = None if key is None else self.recovered_logs.get(key)
         if key is None or found is None:
+            return None
+        if self._is_nameless(key, disk) and self._counts_on_me(image.partitions[partition]):
+            del self.recovered_logs[key]
+            self.unreadable[key] = "its topic id is missing"
             return None
         if found.corrupt is not None:
             del self.recovered_logs[key]

@@ -25,9 +25,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ..errors import ErrorCode
 from ..kernel import Context, Incarnation, Message, Millis
-from ..messages.brokers import AlterReplicaState, BrokerHeartbeat, HeartbeatReply, Register, Registered, ReportDamage
+from ..messages.brokers import (
+    AlterReplicaState,
+    BrokerHeartbeat,
+    HeartbeatReply,
+    RecoveredReplica,
+    Register,
+    Registered,
+    ReportDamage,
+)
 from ..messages.envelope import Partition, PeerGone
 from ..metadata.image import MetadataImage
 from ..metadata.records import BrokerFenced, BrokerRegistered, BrokerStopping, BrokerUnfenced, MetadataRecord
@@ -90,7 +100,8 @@ class Registrations:
         if removed is not None and message.incarnation in (*removed.retired, removed.incarnation):
             reason = f"b{message.broker} was removed from the cluster: start it again to let it register again."
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
-        same_directory = known is not None and known.directory_id == message.directory_id
+        directory_id = message.directory_id.removesuffix("?") if message.nameless else message.directory_id
+        same_directory = known is not None and known.directory_id == directory_id
         if known is not None and not same_directory and self._sessions.alive(known.id, known.incarnation, ctx.now):
             reason = (
                 f"b{message.broker} is running at {known.endpoint} with another data directory "
@@ -105,12 +116,13 @@ class Registrations:
             same_directory=same_directory and not older,
             same_boot=message.same_boot,
             clean=known is not None and message.clean_epoch == known.epoch,
-            recovered={Partition(*replica.partition): replica for replica in message.recovered},
+            recovered={Partition(*replica.partition): replica for replica in message.recovered}
+            | self._nameless(message),
         )
         record = BrokerRegistered(
             message.broker,
             message.incarnation,
-            message.directory_id,
+            directory_id,
             message.endpoint,
             message.rack,
             message.life,
@@ -129,6 +141,24 @@ class Registrations:
             how = "with an older copy of its data directory"
         cause = f"b{message.broker} started {how}"
         return ControllerResult([record, *registration_changes(self._image, message.broker, restart)], cause, reply)
+
+    def _nameless(self, message: Register) -> dict[Partition, RecoveredReplica]:
+        """Return the logs without a topic id, for the partitions that their directories are named after. Such a log may
+        belong to an earlier topic, so its end proves nothing: it counts as damaged unless the page cache has survived.
+        """
+        if not message.nameless:
+            return {}
+        image = self._image
+        ids = image.topic_ids | {str(topic): topic for topic in image.topics}
+        known = image.brokers.get(message.broker)
+        whole = message.same_boot or (known is not None and message.clean_epoch == known.epoch)
+        return {
+            Partition(ids[log.partition.topic], log.partition.index): (
+                log if whole and not log.cut else replace(log, damaged="its topic id is missing")
+            )
+            for log in message.nameless
+            if log.partition.topic in ids
+        }
 
     def _registered(self, message: Register) -> Message:
         epoch = self._image.brokers[message.broker].epoch

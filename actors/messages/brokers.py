@@ -26,6 +26,8 @@ class Register(Message, frozen=True):
       broker keeps its place in the ELR (KIP-966).
     - `life`: how often a process has started on this data directory (`boot_count`).
     - `listeners`: the advertised addresses for other protocols, as name -> "HOST:PORT".
+    - `nameless`: logs without a readable topic id. The name of their directory stands in its place. With such logs
+      `directory_id` ends with "?", so that a controller that does not know this field trusts no log of the broker.
     """
 
     sent_by = Sender.BROKER
@@ -42,6 +44,7 @@ class Register(Message, frozen=True):
     clean_epoch: int
     life: int = 0
     listeners: dict[str, str] = {}
+    nameless: list[RecoveredReplica] = []
 
 
 class Registered(Message, frozen=True):

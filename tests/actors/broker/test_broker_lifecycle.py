@@ -19,7 +19,7 @@ class Life:
         self.member = BrokerLifecycle(7, "cluster", "directory", "rack", CONTROLLERS, heartbeat_ms=250, lease_ms=2700)
 
     def register(self, *, nameless: bool = False) -> Life:
-        self.member.register([], nameless, True, -1, self.ctx)
+        self.member.register([], [RecoveredReplica(Partition("orders", 0), 3, True)] * nameless, True, -1, self.ctx)
         return self
 
     def run(self) -> Life:
@@ -53,7 +53,7 @@ def test_a_registration_says_who_and_where() -> None:
     assert message.incarnation == life.ctx.incarnation
 
 
-def test_a_directory_with_nameless_logs_passes_for_a_new_one() -> None:
+def test_a_directory_with_nameless_logs_passes_for_a_new_one_at_an_older_controller() -> None:
     [message] = Life().register(nameless=True).ctx.drain(Register)
     assert message.directory_id != "directory"
 

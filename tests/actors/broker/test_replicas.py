@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from barnabas.actors.broker.log_directories import DAMAGED, DELETED, directory_of, key_of, retired_name
-from barnabas.actors.broker.replicas import Replicas
+from barnabas.actors.broker.replicas import NamelessLog, Replicas
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, JobDone
 from barnabas.actors.messages.envelope import Partition, TopicId
@@ -44,11 +44,17 @@ def disk_of(ctx: Recording) -> MemoryDisk:
 def recover(ctx: Recording, *, clean: bool = False) -> Replicas:
     """Start again on the same disk, and run all jobs."""
     ctx.jobs.clear()
-    replicas = Replicas()
+    replicas = Replicas(1)
     replicas.recover(clean, ctx)
     for number, job in enumerate(ctx.jobs):
         assert replicas.on_job(JobDone(JobId(number), job, job.run(ctx.disk)))
     return replicas
+
+
+def nameless(ctx: Recording) -> list[Partition]:
+    claims, others = recover(ctx).claims(ctx.disk)
+    assert claims == []
+    return [claim.partition for claim in others]
 
 
 def opened(ctx: Recording, replicas: Replicas | None = None, topic: TopicId = P0.topic) -> tuple[Replicas, Replica]:
@@ -104,13 +110,13 @@ def test_only_kafkas_names_are_partitions(directory: str, key: tuple[str, int] |
 def test_an_empty_disk_is_recovered_at_once() -> None:
     replicas = recover(Recording())
     assert replicas.recovered
-    assert replicas.claims(Recording().disk) == ([], False)
+    assert replicas.claims(Recording().disk) == ([], [])
 
 
 def test_a_disk_is_recovered_when_every_directory_has_been_read() -> None:
     ctx = written("ab")
     ctx.jobs.clear()
-    replicas = Replicas()
+    replicas = Replicas(1)
     replicas.recover(False, ctx)
     assert not replicas.recovered
     [job] = ctx.jobs
@@ -143,46 +149,39 @@ def test_a_damaged_log_is_claimed_as_damaged() -> None:
 def test_a_directory_that_cannot_be_read_is_claimed_as_damaged() -> None:
     ctx = written("abc")
     ctx.jobs.clear()
-    replicas = Replicas()
+    replicas = Replicas(1)
     replicas.recover(False, ctx)
     replicas.on_job(JobDone(JobId(1), ctx.jobs[0], None, "Input/output error"))
     [claim] = replicas.claims(ctx.disk)[0]
     assert (claim.end, claim.damaged) == (-1, "Input/output error")
 
 
-def test_a_directory_whose_name_cannot_be_read_makes_the_whole_disk_prove_nothing() -> None:
+def test_a_directory_whose_name_cannot_be_read_is_reported_by_its_directory() -> None:
     ctx = written("abc")
     ctx.disk.replace("orders-0/partition.metadata", b"?")
-    assert recover(ctx).claims(ctx.disk) == ([], True)
+    assert nameless(ctx) == [("orders", 0)]
 
 
 def test_a_name_that_has_rotted_beside_the_topic_id_is_no_name() -> None:
     """Found by seed 2002: the broker used a damaged name, opening the log failed, and the process died."""
     ctx = written("abc")
     disk_of(ctx).corrupt("orders-0/partition.metadata", 3, 4)
-    assert recover(ctx).claims(ctx.disk) == ([], True)
-    _, replica = opened(ctx, recover(ctx))
-    assert replica.log.end == 0
-    assert any(name.endswith("-damaged/") for name in ctx.disk.list(""))
+    assert nameless(ctx) == [("orders", 0)]
+    with pytest.raises(NamelessLog, match=r"orders-0/partition\.metadata"):
+        opened(ctx)
 
 
-def test_a_directory_that_has_lost_its_name_makes_the_whole_disk_prove_nothing() -> None:
+def test_a_directory_that_has_lost_its_name_is_reported_by_its_directory() -> None:
     """Its records were durable. A leader without them would make the followers delete theirs."""
     ctx = written("abc")
     ctx.disk.delete("orders-0/partition.metadata")
-    assert recover(ctx).claims(ctx.disk) == ([], True)
+    assert nameless(ctx) == [("orders", 0)]
 
 
 def test_a_directory_that_was_never_flushed_has_no_name_and_nothing_to_prove() -> None:
     ctx = written("abc", checkpoint=False)
     ctx.disk.delete("orders-0/partition.metadata")
-    assert recover(ctx).claims(ctx.disk) == ([], False)
-
-
-def test_a_nameless_directory_is_set_aside_when_its_place_is_needed() -> None:
-    ctx = written("abc")
-    ctx.disk.delete("orders-0/partition.metadata")
-    assert opened(ctx)[1].log.end == 0
+    assert recover(ctx).claims(ctx.disk) == ([], [])
 
 
 def test_what_is_not_a_partition_is_left_alone() -> None:
@@ -255,7 +254,7 @@ def test_damage_is_still_damage_after_a_checkpoint_and_another_start() -> None:
 def test_the_recovery_point_of_a_log_that_cannot_be_read_is_kept() -> None:
     ctx = written("abc")
     ctx.jobs.clear()
-    replicas = Replicas()
+    replicas = Replicas(1)
     replicas.recover(False, ctx)
     replicas.on_job(JobDone(JobId(1), ctx.jobs[0], None, "Input/output error"))
     replicas.checkpoint(ctx.disk)
@@ -430,9 +429,9 @@ def test_a_copy_of_a_directory_does_not_speak_for_the_log() -> None:
     name = f"{0:020d}.log"
     ctx.disk.replace("backup-0/partition.metadata", ctx.disk.read("orders-0/partition.metadata", 0, 99))
     ctx.disk.append(f"backup-0/{name}", ctx.disk.read(f"orders-0/{name}", 0, len(batch("a"))))
-    claims, nameless = recover(ctx).claims(ctx.disk)
+    claims, unnamed = recover(ctx).claims(ctx.disk)
     assert [(claim.partition, claim.end) for claim in claims] == [(P0, 1)]
-    assert not nameless
+    assert not unnamed
 
 
 def test_strangers_are_removed_and_named() -> None:

@@ -1,0 +1,57 @@
+"""A log whose `partition.metadata` is damaged concerns only its own partition."""
+
+import pytest
+
+from barnabas.actors.clients.commands import MakeTopic, SendRecords
+from barnabas.actors.events.broker import LogQuarantined, ReplicaOffline
+from barnabas.storage.disk.interface import flush_now
+from barnabas.storage.records.batch import Record
+from support.cluster_world import NODES, Cluster, lost
+
+
+def write(cluster, partition, value):
+    cluster.world.tell("p", "producer", SendRecords("alone", [Record(None, value.encode())], [value], partition))
+    cluster.until(lambda: value in cluster.acked, 10_000)
+    return cluster.acked[value]
+
+
+def restart_with_empty_id(cluster, name, directory):
+    """Return the former content of the file."""
+    cluster.world.crash(name)
+    disk, path = cluster.disk(name), f"{directory}/partition.metadata"
+    content = disk.read(path, 0, 99)
+    disk.replace(path, b"")
+    flush_now(disk)
+    cluster.world.start(name)
+    return content
+
+
+def test_the_only_replica_waits_for_its_file_while_the_other_partitions_serve():
+    cluster = Cluster().begin()
+    cluster.made = False
+    cluster.world.tell("admin", "admin", MakeTopic("token", "alone", 6, 1, {"min.insync.replicas": "1"}))
+    cluster.until(lambda: cluster.made)
+    assert [write(cluster, index, f"first {index}") for index in range(6)] == [0] * 6
+    [name] = (name for name in NODES if cluster.disk(name).list("alone-0"))
+    content = restart_with_empty_id(cluster, name, "alone-0")
+    assert [write(cluster, index, f"second {index}") for index in range(1, 6)] == [1] * 5
+    cluster.run(3_000)
+    [event] = cluster.told(ReplicaOffline)
+    assert "alone-0/partition.metadata" in event.cause
+    cluster.disk(name).replace("alone-0/partition.metadata", content)
+    assert write(cluster, 0, "after the repair") == 1
+
+
+@pytest.mark.parametrize("alone", [False, True])
+def test_a_replica_is_copied_again_when_others_have_its_records(alone):
+    cluster = Cluster().begin()
+    cluster.produced(3)
+    leader, others = cluster.leader(), cluster.followers()
+    for name in others * alone:
+        cluster.world.crash(name)
+    restart_with_empty_id(cluster, leader, "orders-0")
+    for name in others * alone:
+        cluster.world.start(name)
+    cluster.until(lambda: bool(cluster.told(LogQuarantined)) and cluster.whole(), 20_000)
+    assert "orders-0/partition.metadata" in cluster.told(LogQuarantined)[0].cause
+    assert lost(cluster) == []
