@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
-from ..actors.clients.commands import Failure
+from ..actors.clients.commands import Failure, Why
 from .errors import BarnabasError, error_of
 from .internals.core import Reply
 
@@ -93,6 +93,8 @@ class FetchBuffer:
     def failed(self, topic: str, partition: int, generation: int, failure: Failure) -> None:
         with self.changed:
             if partition < 0 or generation == self.find(topic, partition, generation).generation:
+                if partition >= 0 and failure.why is Why.UNKNOWN_TOPIC:
+                    self.find(topic, partition, generation).hw = -1  # a new topic with this name begins at 0
                 self.errors.append(error_of(failure))
                 self.notify()
 

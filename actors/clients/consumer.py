@@ -69,6 +69,7 @@ class _Reader:
     __slots__ = (
         "attempt",
         "corrupt",
+        "deleted",
         "failed",
         "generation",
         "hw",
@@ -90,6 +91,7 @@ class _Reader:
         self.position: int | None = None  # None: the start offset is not known yet
         self.request_id: int | None = None  # the only request whose answer counts
         self.failed = False
+        self.deleted = False  # the topic was deleted; the reader waits for a new one with its name
         self.hw = -1
         self.not_before = Millis(0)
         self.attempt = 0
@@ -224,7 +226,7 @@ class ConsumerActor(Actor):
         self._lookup.cancel(reader)
         offset, timestamp = reader.start
         reader.request_id = None
-        reader.failed = False
+        reader.failed = reader.deleted = False
         reader.not_before = Millis(0)
         reader.attempt = reader.corrupt = 0
         if offset >= 0:
@@ -265,6 +267,9 @@ class ConsumerActor(Actor):
                     self._begin(reader, ctx)
         for reader in [*self._readers.values()]:
             name = self.leadership.topics.get(reader.topic)
+            if reader.deleted and name is not None and reader.index < name.partitions:
+                reader.start = Start(EARLIEST)  # all records of the new topic are newer than the assignment
+                self._begin(reader, ctx)
             if reader.partition is None and name is not None and not reader.failed:
                 if reader.index >= name.partitions:
                     self._beyond(reader, name.partitions, ctx)
@@ -275,6 +280,9 @@ class ConsumerActor(Actor):
         """The topic has fewer partitions than the assignment expects, as far as this client knows."""
         sentence = f"{reader.topic} has {partitions} partitions, there is no partition {reader.index}"
         self._fail(reader, Failure(Why.UNKNOWN_TOPIC, sentence))
+
+    def _await_new_topic(self, reader: _Reader) -> None:
+        reader.deleted, reader.partition, reader.position, reader.hw = True, None, None, -1
 
     def _unknown(self, topic: str) -> None:
         if not self.leadership.answered_about(topic):
@@ -346,6 +354,7 @@ class ConsumerActor(Actor):
                 continue
             if self.leadership.was_deleted(reader.partition.topic):
                 self._fail(reader, Failure(Why.UNKNOWN_TOPIC, f"the topic {reader.topic} was deleted"))
+                self._await_new_topic(reader)
                 continue
             reader.request_id = None
             reader.not_before = Millis(0)

@@ -95,6 +95,9 @@ class GroupConsumerActor(ConsumerActor):
         """The coordinator already knows the added partition, and this client does not yet: fetch newer metadata."""
         self.leadership.refresh(ctx)
 
+    def _await_new_topic(self, reader: _Reader) -> None:
+        """The group decides which member reads the partitions of a new topic."""
+
     def _settle(self, sender: Address, ctx: Context) -> None:
         self.coordinator.settle(ctx)
         if self._close is not None and self.coordinator.has_left:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, cast
 
+import pytest
+
 from barnabas.actors.clients.commands import (
     Assign,
     Assignment,
@@ -294,3 +296,21 @@ def test_whole_batches_before_the_position_are_skipped() -> None:
     world.refuse = refuse
     world.run(100)
     assert shelf.values == {0: [b"3"]}
+
+
+@pytest.mark.parametrize("whole_topic", [False, True])
+@pytest.mark.parametrize("pause_ms", [0, 20_000])
+def test_a_topic_that_is_created_again_is_read_from_its_beginning(whole_topic: bool, pause_ms: int) -> None:
+    world, shelf, _ = reading(Start(LATEST))
+    if whole_topic:
+        world.tell(AssignTopics(["t"], Start(LATEST)))
+    world.run(1_000)
+    world.delete("t")
+    world.run(pause_ms)
+    world.create("t", 2)
+    world.append("t", [b"new"])
+    world.append("t", [b"other"], 1)
+    world.run(2_000)
+    assert {failure.why for *_, failure in shelf.failures} == {Why.UNKNOWN_TOPIC}
+    assert shelf.values == ({0: [b"new"], 1: [b"other"]} if whole_topic else {0: [b"new"]})
+    assert shelf.hw[0] == 1
