@@ -12,7 +12,8 @@ after a short random delay, so that a thousand clients that miss the same messag
 millisecond. A long silence counts as a gap.
 
 Two rules always hold. The known leader epoch of a partition only rises, whether it comes from a broadcast, a digest or
-an error answer. And a deleted topic never returns under the same id, even if an outdated broker still lists it.
+an error answer. And an outdated broker cannot bring a deleted topic back. Only a digest from after the deletion can:
+the cluster has then returned to a snapshot.
 
 Many clients must not overload a slow cluster. A client without an answer asks the next broker, with growing pauses. The
 answer to any of these requests is enough, so slow brokers are not asked again and again. The intervals at which silence
@@ -102,7 +103,7 @@ class LeadershipCache:
         self.why_silent = ""  # a sentence for users if a node runs another release, or its port is a wrong one
         self._all_topics = everything
         self._wanted: dict[str, None] = {}
-        self._deleted_topics: set[TopicId] = set()
+        self._deleted_topics: dict[TopicId, int] = {}  # with a metadata offset at which the topic was gone
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
         self._answered_topics: set[str] = set()  # topics about which a broker has answered
         self._answered_at = 0  # when a broker with a lease last answered
@@ -243,6 +244,10 @@ class LeadershipCache:
         if not digest.stale:
             self._answered_topics.update(self._requested_topics.get(digest.id, ()))
             self._answered_at = ctx.now
+        for topic in digest.topics:
+            if digest.offset > self._deleted_topics.get(topic.id, digest.offset):
+                del self._deleted_topics[topic.id]
+        self._target = max(self._target, digest.offset)
         moved = self._merge(digest.brokers, digest.topics, digest.leaders, digest.offset >= self.offset)
         if digest.offset >= self.offset:
             self.offset = digest.offset
@@ -341,7 +346,7 @@ class LeadershipCache:
         return True
 
     def _forget(self, topic: TopicId) -> list[Partition]:
-        self._deleted_topics.add(topic)
+        self._deleted_topics[topic] = self._target
         for name in [name for name, known in self.topics.items() if known.id == topic]:
             del self.topics[name]
         moved = [partition for partition in self.leaders if partition.topic == topic]

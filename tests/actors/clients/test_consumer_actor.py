@@ -314,3 +314,15 @@ def test_a_topic_that_is_created_again_is_read_from_its_beginning(whole_topic: b
     assert {failure.why for *_, failure in shelf.failures} == {Why.UNKNOWN_TOPIC}
     assert shelf.values == ({0: [b"new"], 1: [b"other"]} if whole_topic else {0: [b"new"]})
     assert shelf.hw[0] == 1
+
+
+def test_a_deleted_topic_that_a_restore_brings_back_is_read_again() -> None:
+    world, shelf, _ = reading(Start(LATEST))
+    world.run(1_000)
+    topic = world.topics["t"]
+    world.delete("t")
+    world.run(1_000)
+    world.topics["t"] = topic
+    world.lead("t", 0, topic.leaders[0], tell=False)
+    world.run(10_000)
+    assert shelf.values == {0: [b"0", b"1", b"2"]}
