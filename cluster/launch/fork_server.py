@@ -34,6 +34,7 @@ from pathlib import Path
 
 import msgspec
 
+from ...storage.disk.reserved_space import release_for_start
 from ..config.link_ports import LINKS
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted
 from ..directory.process_registry import record
@@ -103,6 +104,8 @@ class ForkServer:
             signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
     def _fork(self, node: int) -> int:
+        if node != LINKS:
+            release_for_start(str(self.formatted.config.data_of(self.formatted.config.node(node))))
         reading, writing = os.pipe()
         os.set_blocking(writing, False)  # a launcher that does not read must not block a node
         sys.stdout.flush()

@@ -20,6 +20,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ...storage.checkpoint import DirectoryIdentity
+from ...storage.disk.reserved_space import release_for_start
 from ...storage.uuids import format_uuid
 from ..config.addresses import free_ports
 from ..config.ports import kept_ports
@@ -115,6 +116,7 @@ def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
     for process in living(stored.directory):
         if process.node == node_id:
             raise ClusterRefused(f"node {node_id} is running already, as process {process.pid}.")
+    release_for_start(str(directory))
     config = _kafka_port(kept_ports(config, stored.config), node_id)
     _refuse_free_ports(config)
     links = stored.links if config.cluster.links == "proxied" else None

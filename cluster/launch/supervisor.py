@@ -21,6 +21,7 @@ from weakref import WeakSet
 
 import msgspec
 
+from ...storage.disk.reserved_space import release_for_start
 from ..config.link_ports import LINKS
 from ..config.settings import ClusterConfig
 from ..directory.formatting import format_cluster
@@ -145,6 +146,8 @@ def prepare(config: ClusterConfig) -> FormattedCluster:
     except OSError as error:
         reason = (error.strerror or "impossible").lower()
         raise ClusterRefused(f"the data directory {directory} cannot be made: {reason}; choose another one.") from None
+    for node in config.nodes:
+        release_for_start(str(config.data_of(node)))
     end_links(directory)  # the proxy stays alive if all nodes were killed
     forget(directory)
     forget_control(directory)

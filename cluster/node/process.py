@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...actors.broker.broker import Stop
+from ...actors.broker.writes import RESERVE_BYTES
 from ...actors.event_feed import REMEMBERED, EventLogged
 from ...actors.events.controller import BrokerUnfencedEvent
 from ...actors.events.node import FaultsInjected
@@ -43,8 +44,8 @@ from .start_progress import StartProgress
 if TYPE_CHECKING:
     from ..workloads.runner import WorkloadRunner
 
-RESERVE = 64 << 20
-"""Free bytes of each file system that are kept for metadata and offsets. Below this limit, brokers refuse records."""
+RESERVE = RESERVE_BYTES // 2
+"""The part of the broker's reserve that followers leave free. They use the rest to copy what leaders have accepted."""
 
 GC_THRESHOLDS = (50_000, 20, 20)
 """A node creates many objects that live long, and few of them are in cycles. With Python's default thresholds, a node

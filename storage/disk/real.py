@@ -58,7 +58,7 @@ F = TypeVar("F")
 
 
 class RealDisk(FileReader):
-    """A `Flushable` disk with real files. `free()` does not count `reserve` bytes of the file system."""
+    """A `Flushable` disk with real files. `free()` is 0 while the file system has at most `reserve` bytes."""
 
     def __init__(
         self,
@@ -123,13 +123,13 @@ class RealDisk(FileReader):
         asked, free = self._free
         if self._clock() - asked >= FREE_IS_TRUE_FOR:
             try:
-                free = self._system.free(self._root) - self._reserve
+                free = self._system.free(self._root)
             except OSError as error:
                 raise StorageError(sentence("ask for the free space of", self._root, error)) from error
-            if free > 0 and self._reserved_space is not None and not self._reserved_space.full:
+            if free > self._reserve and self._reserved_space is not None and not self._reserved_space.full:
                 self._reserved_space.refill()
             self._free = (self._clock(), free)
-        return max(0, free)
+        return free if free > self._reserve else 0
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         if pending := self._overlay.get(path):
@@ -350,7 +350,7 @@ class RealDisk(FileReader):
         for name in os.listdir(f"{self._root}/{REPLACING}"):  # replacements that the previous process did not finish
             self._discard(Pending(name, b"", f"{REPLACING}/{name}"))
         if self._reserve:
-            self._reserved_space = ReservedSpace(self._root)
+            self._reserved_space = ReservedSpace(self._root, grow=self._system.free(self._root) > self._reserve)
 
     def close(self) -> None:
         self._open.close_below("")

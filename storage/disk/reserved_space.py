@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import shutil
 
 from .unsynced import KEPT
 
@@ -29,25 +30,26 @@ class ReservedSpace:
     one.
     """
 
-    def __init__(self, root: str) -> None:
+    def __init__(self, root: str, *, grow: bool) -> None:
         self._directory = f"{root}/{KEPT}"
         self._room = f"{self._directory}/room"
         self._reserved_bytes = 0  # reserved bytes
         self._files: list[str] = []
-        self.refill()
+        self.refill(grow=grow)
 
     @property
     def full(self) -> bool:
         """Whether the reserve is complete."""
         return self._reserved_bytes == ROOM and len(self._files) == FILES
 
-    def refill(self) -> None:
-        """Fill the reserve again, as far as the disk has space."""
+    def refill(self, *, grow: bool = True) -> None:
+        """Fill the reserve again, as far as the disk has space. Without `grow`, only count the reserved blocks."""
         with contextlib.suppress(OSError):
             os.makedirs(self._directory, exist_ok=True)
             fd = os.open(self._room, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
             try:
-                _extend(fd)
+                if grow:
+                    _extend(fd)
             finally:
                 self._reserved_bytes = os.fstat(fd).st_size
                 os.close(fd)
@@ -77,6 +79,14 @@ class ReservedSpace:
         except OSError:
             return False
         return True
+
+
+def release_for_start(root: str) -> None:
+    """Free some reserved blocks of a stopped node if the disk is full: its launcher must write a few files."""
+    room = f"{root}/{KEPT}/room"
+    with contextlib.suppress(OSError):
+        if shutil.disk_usage(root).free < SLICE:
+            os.truncate(room, max(0, os.path.getsize(room) - SLICE))
 
 
 def _extend(fd: int) -> None:

@@ -7,14 +7,20 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from barnabas.actors.broker.writes import room_for_records
+from barnabas.cluster.config.loading import local
+from barnabas.cluster.launch.supervisor import prepare
+from barnabas.cluster.node.process import RESERVE
 from barnabas.storage.disk.flush import System
 from barnabas.storage.disk.interface import Buffer, DiskFull
 from barnabas.storage.disk.real import RealDisk
 from barnabas.storage.disk.reserved_space import FILES, ROOM, SLICE
+from support.limits import at_limit
 
 KEPT = ".kept/room"
 
@@ -106,3 +112,23 @@ def test_files_are_made_of_those_that_are_kept_where_no_inodes_are_left(
 def test_a_disk_that_nobody_has_locked_keeps_nothing(tmp_path: Path) -> None:
     RealDisk(tmp_path, reserve=1).append("a", b"1")
     assert not (tmp_path / ".kept").exists()
+
+
+@at_limit("writes.RESERVE_BYTES")
+def test_the_reserves_of_the_disk_and_of_the_broker_do_not_add_up(tmp_path: Path, system: Full, monkeypatch) -> None:
+    for free, room, followers_copy in ((65, 1, True), (64, 0, True), (32, 0, False)):
+        monkeypatch.setattr(system, "free", lambda _, free=free: free << 20)
+        with closing(RealDisk(tmp_path, reserve=RESERVE, system=system)) as disk:
+            assert (room_for_records(disk), disk.free() > 0) == (room << 20, followers_copy)
+
+
+def test_a_start_on_a_full_disk_gets_space_that_the_node_does_not_take_back(tmp_path: Path, monkeypatch) -> None:
+    config = local(1, data=str(tmp_path))
+    root = prepare(config).config.data_of(config.nodes[0])
+    with closing(RealDisk(root, reserve=1)) as disk:
+        disk.lock()
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((4096, 4096, 1000, 0, 0, 0, 0, 0, 0, 255)))
+    prepare(config)
+    with closing(RealDisk(root, reserve=1)) as disk:
+        disk.lock()
+    assert (root / KEPT).stat().st_size == ROOM - SLICE
