@@ -8,44 +8,25 @@ import gc
 import os
 import signal
 import sys
-from collections.abc import Callable, Mapping
-from contextlib import closing
-from functools import partial
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from ...actors.broker.broker import Stop
-from ...actors.broker.writes import RESERVE_BYTES
-from ...actors.event_feed import REMEMBERED, EventLogged
-from ...actors.events.controller import BrokerUnfencedEvent
 from ...actors.events.node import FaultsInjected
 from ...actors.kernel import Address, Event, address
-from ...actors.node import Node
 from ...storage.checkpoint import ForeignDirectory
 from ...storage.disk.flush import System
 from ...storage.disk.interface import StorageError
-from ...storage.disk.real import RealDisk
 from ...transport.errors import PortTaken, TransportError
-from ...transport.node_loop import GRACEFUL, Ended, Ending, NodeLoop
-from ..config.link_ports import LINKS, dialled
-from ..directory.event_file import EventFile
-from ..directory.format_migration import migrate
+from ...transport.node_loop import Ended, Ending, NodeLoop
+from ..config.link_ports import LINKS
 from ..directory.formatting import claim_directory
 from ..directory.layout import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
-from ..directory.moved_addresses import moved_addresses
 from ..directory.process_registry import forget_failure, record_failure
 from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.disk_and_clock import FAULTS_FILE, InjectionWatcher, allowed
 from .allocator import keep_freed_memory
-from .assembly import BROKER, EVENTS, assemble, kafka_listener, node_endpoints
 from .reports import NodeReport, ReportChannel
-from .start_progress import StartProgress
-
-if TYPE_CHECKING:
-    from ..workloads.runner import WorkloadRunner
-
-RESERVE = RESERVE_BYTES // 2
-"""The part of the broker's reserve that followers leave free. They use the rest to copy what leaders have accepted."""
+from .start import finish, opened_node
 
 GC_THRESHOLDS = (50_000, 20, 20)
 """A node creates many objects that live long, and few of them are in cycles. With Python's default thresholds, a node
@@ -120,116 +101,23 @@ def _live(
     formatted = claim_directory(formatted, node_id)
     obeying = InjectionWatcher(directory) if allowed(formatted) else None
     system = System() if obeying is None else obeying.system
-    disk = RealDisk(directory, reserve=RESERVE, system=system)
-    disk.lock()
-    migrate(disk)
-    with closing(EventFile(directory, node_id)) as events:
+    node_loop: NodeLoop
+    write_event: Callable[[Address, Event], None]
 
-        def on_event(actor: Address, event: Event) -> bytes:
-            if isinstance(event, BrokerUnfencedEvent):
-                channel.tell(NodeReport("unfenced", event.broker))
-            return events.write(actor, event)
+    def obey() -> None:
+        told = None if obeying is None else obeying.obey()
+        if told is not None:
+            event = FaultsInjected(node=node_id, told=told, cause=f"{FAULTS_FILE} asks for it")
+            write_event(address(node_loop.node.endpoint, "node"), event)
+            say(event.sentence())
 
-        def obey() -> None:
-            told = None if obeying is None else obeying.obey()
-            if told is not None:
-                event = FaultsInjected(node=node_id, told=told, cause=f"{FAULTS_FILE} asks for it")
-                node_loop.tell(EVENTS, EventLogged(events.write(address(node_loop.node.endpoint, "node"), event)))
-                say(event.sentence())
-
-        def started(node_loop: NodeLoop) -> None:
-            channel.tell(NodeReport("listening", node_id))
-            obey()
-
-        signals: dict[int, Callable[[], None]] = dict.fromkeys(endings, lambda: finish(node_loop, node_id, formatted))
-        if obeying is not None:
-            signals[signal.SIGUSR2] = obey
-        node_loop: NodeLoop = make_node_loop(
-            formatted,
-            node_id,
-            assemble(formatted, node_id, disk, earlier=events.newest(REMEMBERED)),
-            on_event=on_event,
-            on_start=started,
-            reads=lambda: system.reads,
-            tell=channel.tell,
-            on_slow=lambda what, seconds: say(f"slow: {what} took {seconds * 1000:.0f} ms"),
-            log=say,
-            signals=signals,
-        )
+    signals: dict[int, Callable[[], None]] = dict.fromkeys(endings, lambda: finish(node_loop, node_id, formatted))
+    if obeying is not None:
+        signals[signal.SIGUSR2] = obey
+    with opened_node(
+        formatted, node_id, system=system, tell=channel.tell, log=say, on_start=lambda _: obey(), signals=signals
+    ) as (node_loop, write_event):
         return node_loop.run()
-
-
-def make_node_loop(
-    formatted: FormattedCluster,
-    node_id: int,
-    made: Node,
-    *,
-    on_event: Callable[[Address, Event], bytes],
-    on_start: Callable[[NodeLoop], None],
-    reads: Callable[[], int],
-    tell: Callable[[NodeReport], None],
-    on_slow: Callable[[str, float], None],
-    log: Callable[[str], None],
-    signals: Mapping[int, Callable[[], None]] | None = None,
-) -> NodeLoop:
-    """Create the `NodeLoop` of an assembled node, with the sockets that it needs in this cluster.
-
-    `on_event` stores an event, and returns the stored line. `reads` counts reads from the disk, so that `tell` can
-    report the progress of the start.
-    """
-    progress: list[StartProgress] = []
-    workloads: list[WorkloadRunner] = []
-
-    def begun(node_loop: NodeLoop) -> None:
-        on_start(node_loop)
-        progress.append(StartProgress(node_id, made, reads, tell))
-        node = formatted.config.node(node_id)
-        if node.is_client:
-            from ..workloads.runner import WorkloadRunner
-
-            workloads.append(WorkloadRunner(formatted, node, partial(note, address(made.endpoint, node.actors[0]))))
-
-    def over(ended: Ended) -> None:
-        for watching in progress:
-            watching.close()
-        for workload in workloads:
-            workload.close(graceful=ended.how in GRACEFUL)
-
-    def note(actor: Address, event: Event) -> None:
-        node_loop.tell(EVENTS, EventLogged(on_event(actor, event)))
-
-    config = formatted.config
-    place = node_endpoints(config, config.node(node_id))
-    node_loop = NodeLoop(
-        made,
-        bind=place.bind,
-        broadcast=place.broadcast,
-        subscribe=place.subscribe,
-        topics={"M": BROKER},
-        listener=kafka_listener(formatted, node_id, made, log),
-        watch=place.watch,
-        insecure=config.cluster.insecure,
-        dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),
-        on_start=begun,
-        on_stop=over,
-        on_event=note,
-        on_slow=on_slow,
-        log=log,
-        signals=signals,
-    )
-    return node_loop
-
-
-def finish(node_loop: NodeLoop, node_id: int, formatted: FormattedCluster) -> None:
-    """Stop a node cleanly.
-
-    After the first call, a broker hands over the leadership of its partitions before it ends. After a second call it
-    ends at once.
-    """
-    if formatted.config.node(node_id).is_broker:
-        node_loop.tell(BROKER, Stop())
-    else:
-        node_loop.close("it was told to")
 
 
 def _to_log(path: Path) -> Callable[[str], None]:

@@ -20,25 +20,19 @@ from contextlib import closing, suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 
-from ...actors.event_feed import REMEMBERED
-from ...actors.events.controller import BrokerUnfencedEvent
-from ...actors.kernel import Address, Event
 from ...storage.checkpoint import ForeignDirectory
 from ...storage.disk.flush import System
 from ...storage.disk.interface import FlushTask, StorageError
 from ...storage.disk.real import RealDisk
 from ...transport.errors import PortTaken, TransportError
 from ...transport.node_loop import Ending, NodeLoop
-from ..directory.event_file import EventFile
-from ..directory.format_migration import migrate
 from ..directory.formatting import claim_directory
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster
 from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.links.cuts import CutNode, Cuts
-from .assembly import assemble
 from .links_process import LinkThread
-from .process import RESERVE, finish, make_node_loop
 from .reports import NodeReport
+from .start import finish, opened_node
 
 PATIENCE = 30.0
 
@@ -163,7 +157,6 @@ class NodeThread:
     def _started(self, node_loop: NodeLoop) -> None:
         self._loop = asyncio.get_running_loop()
         self._running.set()
-        self._report(NodeReport("listening", self.node))
 
     # --- The node's thread ---
 
@@ -187,35 +180,21 @@ class NodeThread:
         """Run the node until it ends. Return the reason, or an empty string if it stopped cleanly."""
         self._formatted = claim_directory(self._formatted, self.node)
         directory = self._formatted.config.data_of(self._formatted.config.node(self.node))
-        system = System()
-        with closing(_Disk(directory, reserve=RESERVE, system=system)) as disk:
-            disk.lock()
-            migrate(disk)
-            with (
-                closing(EventFile(directory, self.node)) as events,
-                closing(RotatingLog(directory / LOG_FILE)) as log,
-            ):
-
-                def say(text: str) -> None:
-                    log.write(stamped(text))
-
-                def on_event(actor: Address, event: Event) -> bytes:
-                    if isinstance(event, BrokerUnfencedEvent):
-                        self._report(NodeReport("unfenced", event.broker))
-                    return events.write(actor, event)
-
-                self._node_loop = make_node_loop(
-                    self._formatted,
-                    self.node,
-                    assemble(self._formatted, self.node, disk, partial(CutNode, self._cuts), events.newest(REMEMBERED)),
-                    on_event=on_event,
-                    on_start=self._started,
-                    reads=lambda: system.reads,
-                    tell=self._report,
-                    on_slow=lambda what, seconds: say(f"slow: {what} took {seconds * 1000:.0f} ms"),
-                    log=say,
-                )
-                ended = self._node_loop.run()
+        with (
+            closing(RotatingLog(directory / LOG_FILE)) as log,
+            opened_node(
+                self._formatted,
+                self.node,
+                system=System(),
+                tell=self._report,
+                log=lambda text: log.write(stamped(text)),
+                on_start=self._started,
+                make_disk=_Disk,
+                make_node=partial(CutNode, self._cuts),
+            ) as (node_loop, _),
+        ):
+            self._node_loop = node_loop
+            ended = node_loop.run()
         if ended.how in (Ending.CLOSED, Ending.STOPPED):
             return ""
         if not self._killed:

@@ -15,7 +15,7 @@ import pytest
 from barnabas.actors.broker.writes import room_for_records
 from barnabas.cluster.config.loading import local
 from barnabas.cluster.launch.supervisor import prepare
-from barnabas.cluster.node.process import RESERVE
+from barnabas.cluster.node.start import RESERVE
 from barnabas.storage.disk.flush import System
 from barnabas.storage.disk.interface import Buffer, DiskFull
 from barnabas.storage.disk.real import RealDisk

@@ -1,0 +1,111 @@
+"""Starts and stops a node, in the same way for a process and for a thread."""
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ...actors.broker.broker import Stop
+from ...actors.broker.writes import RESERVE_BYTES
+from ...actors.event_feed import REMEMBERED, EventLogged
+from ...actors.events.controller import BrokerUnfencedEvent
+from ...actors.kernel import Address, Event, address
+from ...actors.node import Node
+from ...storage.disk.flush import System
+from ...storage.disk.real import RealDisk
+from ...transport.node_loop import GRACEFUL, Ended, NodeLoop
+from ..config.link_ports import dialled
+from ..directory.event_file import EventFile
+from ..directory.format_migration import migrate
+from ..directory.layout import FormattedCluster
+from ..directory.moved_addresses import moved_addresses
+from .assembly import BROKER, EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
+from .reports import NodeReport
+from .start_progress import StartProgress
+
+if TYPE_CHECKING:
+    from ..workloads.runner import WorkloadRunner
+
+RESERVE = RESERVE_BYTES // 2
+"""The part of the broker's reserve that followers leave free. They use the rest to copy what leaders have accepted."""
+
+
+@contextmanager
+def opened_node(
+    formatted: FormattedCluster,
+    node_id: int,
+    *,
+    system: System,
+    tell: Callable[[NodeReport], None],
+    log: Callable[[str], None],
+    on_start: Callable[[NodeLoop], None],
+    make_disk: type[RealDisk] = RealDisk,
+    make_node: MakeNode = Node,
+    signals: Mapping[int, Callable[[], None]] | None = None,
+) -> Iterator[tuple[NodeLoop, Callable[[Address, Event], None]]]:
+    """Lock the data directory, which the caller has claimed, and assemble the node. Yield its loop, and a function that
+    writes an event. `tell` gets the reports for the launcher.
+    """
+    directory = formatted.config.data_of(formatted.config.node(node_id))
+    with ExitStack() as stack:
+        disk = stack.enter_context(closing(make_disk(directory, reserve=RESERVE, system=system)))
+        disk.lock()
+        migrate(disk)
+        events = stack.enter_context(closing(EventFile(directory, node_id)))
+        made = assemble(formatted, node_id, disk, make_node, events.newest(REMEMBERED))
+        progress: list[StartProgress] = []
+        workloads: list[WorkloadRunner] = []
+
+        def begun(node_loop: NodeLoop) -> None:
+            on_start(node_loop)
+            tell(NodeReport("listening", node_id))
+            progress.append(StartProgress(node_id, made, lambda: system.reads, tell))
+            node = formatted.config.node(node_id)
+            if node.is_client:
+                from ..workloads.runner import WorkloadRunner
+
+                workloads.append(WorkloadRunner(formatted, node, partial(note, address(made.endpoint, node.actors[0]))))
+
+        def over(ended: Ended) -> None:
+            for watching in progress:
+                watching.close()
+            for workload in workloads:
+                workload.close(graceful=ended.how in GRACEFUL)
+
+        def note(actor: Address, event: Event) -> None:
+            if isinstance(event, BrokerUnfencedEvent):
+                tell(NodeReport("unfenced", event.broker))
+            node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
+
+        config = formatted.config
+        place = node_endpoints(config, config.node(node_id))
+        node_loop = NodeLoop(
+            made,
+            bind=place.bind,
+            broadcast=place.broadcast,
+            subscribe=place.subscribe,
+            topics={"M": BROKER},
+            listener=kafka_listener(formatted, node_id, made, log),
+            watch=place.watch,
+            insecure=config.cluster.insecure,
+            dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),
+            on_start=begun,
+            on_stop=over,
+            on_event=note,
+            on_slow=lambda what, seconds: log(f"slow: {what} took {seconds * 1000:.0f} ms"),
+            log=log,
+            signals=signals,
+        )
+        yield node_loop, note
+
+
+def finish(node_loop: NodeLoop, node_id: int, formatted: FormattedCluster) -> None:
+    """Stop a node cleanly.
+
+    After the first call, a broker hands over the leadership of its partitions before it ends. After a second call it
+    ends at once.
+    """
+    if formatted.config.node(node_id).is_broker:
+        node_loop.tell(BROKER, Stop())
+    else:
+        node_loop.close("it was told to")
