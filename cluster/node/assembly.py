@@ -10,7 +10,6 @@ names are part of the actors' addresses.
 """
 
 import os
-import resource
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from random import Random
@@ -106,9 +105,11 @@ def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str
 
 
 def kafka_listener(
-    formatted: FormattedCluster, node_id: int, made: Node, log: Callable[[str], None]
+    formatted: FormattedCluster, node_id: int, made: Node, log: Callable[[str], None], descriptors: int
 ) -> SocketListener | ListenerGroup | None:
-    """Create the listener for Kafka clients of an assembled node, or return None if the node does not serve them."""
+    """Create the listener for Kafka clients of an assembled node, or return None if the node does not serve them.
+    Its connections may take so many `descriptors`.
+    """
     node = formatted.config.node(node_id)
     broker = made.actors.get(BROKER)
     if node.kafka_endpoint is None or not isinstance(broker, Broker):
@@ -117,10 +118,9 @@ def kafka_listener(
     known = set(Limits.__struct_fields__)
     limits = Limits(**{field: getattr(settings, field) for field in settings.__struct_fields__ if field in known})
     directory = str(formatted.config.data_of(node))
-    most, descriptors = limits.max_connections, resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    if descriptors != resource.RLIM_INFINITY and descriptors // 2 < most:  # the other half is for logs
-        most = descriptors // 2
-        log(f"at most {most} Kafka clients, since this process may have {descriptors} descriptors")
+    most = min(limits.max_connections, descriptors // len(formatted.listeners_of(node)))
+    if most < limits.max_connections:
+        log(f"at most {most} Kafka clients at each listener, since file descriptors are few: see `ulimit -n`")
     listeners = [
         SocketListener(
             address,

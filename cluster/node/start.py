@@ -11,6 +11,7 @@ from ...actors.event_feed import REMEMBERED, EventLogged
 from ...actors.events.controller import BrokerUnfencedEvent
 from ...actors.kernel import Address, Event, address
 from ...actors.node import Node
+from ...storage.disk.descriptors import descriptor_budget
 from ...storage.disk.flush import System
 from ...storage.disk.real import RealDisk
 from ...transport.node_loop import GRACEFUL, Ended, NodeLoop
@@ -39,16 +40,20 @@ def opened_node(
     tell: Callable[[NodeReport], None],
     log: Callable[[str], None],
     on_start: Callable[[NodeLoop], None],
+    sharers: int = 1,
     make_disk: type[RealDisk] = RealDisk,
     make_node: MakeNode = Node,
     signals: Mapping[int, Callable[[], None]] | None = None,
 ) -> Iterator[tuple[NodeLoop, Callable[[Address, Event], None]]]:
     """Lock the data directory, which the caller has claimed, and assemble the node. Yield its loop, and a function that
-    writes an event. `tell` gets the reports for the launcher.
+    writes an event. `tell` gets the reports for the launcher. `sharers` divide the descriptors of this process.
     """
     directory = formatted.config.data_of(formatted.config.node(node_id))
+    budget = descriptor_budget(sharers)
     with ExitStack() as stack:
-        disk = stack.enter_context(closing(make_disk(directory, reserve=RESERVE, system=system)))
+        disk = stack.enter_context(
+            closing(make_disk(directory, reserve=RESERVE, open_files=budget.files, system=system))
+        )
         disk.lock()
         migrate(disk)
         events = stack.enter_context(closing(EventFile(directory, node_id)))
@@ -85,7 +90,7 @@ def opened_node(
             broadcast=place.broadcast,
             subscribe=place.subscribe,
             topics={"M": BROKER},
-            listener=kafka_listener(formatted, node_id, made, log),
+            listener=kafka_listener(formatted, node_id, made, log, budget.connections),
             watch=place.watch,
             insecure=config.cluster.insecure,
             dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),

@@ -189,6 +189,7 @@ class NodeThread:
                 tell=self._report,
                 log=lambda text: log.write(stamped(text)),
                 on_start=self._started,
+                sharers=len(self._formatted.config.nodes) + 1,  # the program needs descriptors too
                 make_disk=_Disk,
                 make_node=partial(CutNode, self._cuts),
             ) as (node_loop, _),
