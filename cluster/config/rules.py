@@ -154,6 +154,14 @@ def _quorum(config: ClusterConfig) -> Iterator[Problem]:
 
 def _topics(config: ClusterConfig) -> Iterator[Problem]:
     defaults, brokers = config.topic_defaults, len(config.brokers)
+    if defaults.partitions > 1:
+        from ...actors.controller.topics import MAX_PARTITIONS  # most commands need no code of the controller
+
+        if defaults.partitions > MAX_PARTITIONS:
+            yield Problem(
+                ("topic_defaults", "partitions"),
+                f"`partitions` in [topic_defaults] is {defaults.partitions}, expected at most {MAX_PARTITIONS}",
+            )
     if defaults.replication is not None and defaults.replication > brokers:
         yield Problem(
             ("topic_defaults", "replication"),

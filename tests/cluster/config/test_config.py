@@ -392,6 +392,10 @@ REFUSALS = {
         "[[node]]\nid = 1\nactors = ['controller']\n",
         "c.toml, line 3: no node hosts a broker, expected at least one.",
     ),
+    "more_partitions_than_a_topic_may_have": (
+        "[topic_defaults]\npartitions = 10001\n" + ONE_NODE,
+        "c.toml, line 2: `partitions` in [topic_defaults] is 10001, expected at most 10000.",
+    ),
     "more_copies_than_brokers": (
         "[topic_defaults]\nreplication = 2\n" + ONE_NODE,
         "c.toml, line 2: `replication` in [topic_defaults] is 2, expected at most 1, the number of brokers.",
