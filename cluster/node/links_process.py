@@ -88,10 +88,8 @@ def _run(
         with asyncio.Runner(loop_factory=loop_factory()) as runner:
             runner.run(main())
     except OSError as error:
-        sentence = (
-            f"the proxy of the links cannot start: {error.strerror or error}: stop what listens there, or choose "
-            "another data directory."
-        )
+        advice = ": stop what listens there, or choose another data directory" * (error.errno == errno.EADDRINUSE)
+        sentence = f"the proxy of the links cannot start: {error.strerror or error}{advice}."
         log(sentence)
         taken = formatted.links.control if formatted.links is not None and error.errno == errno.EADDRINUSE else ""
         channel.tell(NodeReport("failed", LINKS, sentence, taken=taken))

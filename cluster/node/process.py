@@ -16,7 +16,7 @@ from ...actors.kernel import Address, Event, address
 from ...storage.checkpoint import ForeignDirectory
 from ...storage.disk.flush import System
 from ...storage.disk.interface import StorageError
-from ...transport.errors import PortTaken, TransportError
+from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ended, Ending, NodeLoop
 from ..config.link_ports import LINKS
 from ..directory.formatting import claim_directory
@@ -80,7 +80,7 @@ def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, 
         endings = (signal.SIGTERM, *(signal.SIGINT,) * interruptible)
         ended = _live(formatted, node_id, directory, channel, endings, say)
     except TransportError as error:
-        sentence = f"node {node_id} cannot start: {error}: stop what listens there, or give the node another address"
+        sentence = f"node {node_id} cannot start: {with_advice(error)}"
         return failed(sentence, error.address if isinstance(error, PortTaken) else "")
     except (StorageError, ForeignDirectory, ClusterRefused) as error:
         return failed(f"node {node_id} cannot start: {error}")

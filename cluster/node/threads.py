@@ -24,7 +24,7 @@ from ...storage.checkpoint import ForeignDirectory
 from ...storage.disk.flush import System
 from ...storage.disk.interface import FlushTask, StorageError
 from ...storage.disk.real import RealDisk
-from ...transport.errors import PortTaken, TransportError
+from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ending, NodeLoop
 from ..directory.formatting import claim_directory
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster
@@ -165,8 +165,7 @@ class NodeThread:
         try:
             text = self._serve()
         except TransportError as error:
-            sentence = f"{error}: stop what listens there, or give the node another address"
-            self._fail(sentence, error.address if isinstance(error, PortTaken) else "")
+            self._fail(with_advice(error), error.address if isinstance(error, PortTaken) else "")
         except (StorageError, ForeignDirectory, ClusterRefused) as error:
             self._fail(str(error))
         finally:
