@@ -41,6 +41,7 @@ class NodeProcess(msgspec.Struct, frozen=True):
     pid: int
     created: float  # the start time, in seconds since 1970
     place: str = ""  # the directory of this record, from `_place`; empty: an earlier version wrote it
+    since_boot: str = ""  # see `ProcessStatus`; empty: only `created` is known
 
     def alive(self) -> bool:
         return self.state() != "dead"
@@ -48,7 +49,10 @@ class NodeProcess(msgspec.Struct, frozen=True):
     def state(self) -> str:
         """Return "running", "paused" or "dead"."""
         status = status_of(self.pid)
-        return "dead" if status is None or abs(status.created - self.created) >= 1.0 else status.state
+        if status is None:
+            return "dead"
+        same = status.since_boot == self.since_boot if self.since_boot else abs(status.created - self.created) < 1.0
+        return status.state if same else "dead"
 
     def signal(self, number: signal.Signals) -> bool:
         """Send a signal. Returns False if the process is not alive."""
@@ -66,7 +70,8 @@ def record(directory: Path, node: int, pid: int) -> NodeProcess:
     path = _path(directory, node)
     path.parent.mkdir(exist_ok=True)
     status = status_of(pid)  # None: the process has ended already
-    found = NodeProcess(node, pid, 0.0 if status is None else status.created, _place(path.parent))
+    created, since_boot = (0.0, "") if status is None else (status.created, status.since_boot)
+    found = NodeProcess(node, pid, created, _place(path.parent), since_boot)
     temporary = path.with_suffix(".new")
     temporary.write_bytes(msgspec.json.encode(found))
     temporary.replace(path)

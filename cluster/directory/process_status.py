@@ -11,12 +11,15 @@ from typing import Literal, NamedTuple
 
 State = Literal["running", "paused", "dead"]
 
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+
 
 class ProcessStatus(NamedTuple):
     """The start time and the state of a process."""
 
     created: float  # seconds since 1970
     state: State
+    since_boot: str = ""  # the boot and the ticks at the start, which no step of the clock changes; only on Linux
 
 
 def status_of(pid: int) -> ProcessStatus | None:
@@ -34,7 +37,15 @@ def from_proc(pid: int) -> ProcessStatus | None:
     letter, threads, ticks = fields[0], int(fields[17]), int(fields[19])
     booted = int(Path("/proc/stat").read_bytes().partition(b"\nbtime ")[2].split()[0])
     state = _state(threads, zombie=letter == b"Z", stopped=letter == b"T")
-    return ProcessStatus(booted + ticks / os.sysconf("SC_CLK_TCK"), state)
+    return ProcessStatus(booted + ticks / os.sysconf("SC_CLK_TCK"), state, f"{boot_id()}:{ticks}")
+
+
+def boot_id() -> str:
+    """Return an id that changes at each boot of this machine, or an empty string if the system has none."""
+    try:
+        return _BOOT_ID.read_text("ascii").strip()
+    except OSError:
+        return ""
 
 
 def from_psutil(pid: int) -> ProcessStatus | None:

@@ -73,7 +73,7 @@ class ProcessUsages:
         known = self._processes.get(record.node)
         if known is None or known[0] != record:
             process = psutil.Process(record.pid)
-            if abs(process.create_time() - record.created) >= 1.0:
+            if not record.alive():
                 return None
             process.cpu_percent()  # the first call starts the measurement
             known = self._processes[record.node] = (record, process)

@@ -11,7 +11,6 @@ names are part of the actors' addresses.
 
 import os
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
@@ -35,6 +34,7 @@ from ...transport.kafka.socket_listener import SocketListener
 from ..config.settings import BrokerSettings, ClusterConfig, NodeConfig, TopicDefaults, dotted
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import is_copy
+from ..directory.process_status import boot_id
 from ..faults.disk_and_clock import REQUESTS, RULES, allowed, control_directory
 from ..faults.time_control import TimeFile
 
@@ -43,7 +43,6 @@ CONTROLLER = "controller"
 GROUPS = "groups"
 EVENTS = "events"
 TIME = "time"
-_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 class NodeEndpoints(NamedTuple):
@@ -219,11 +218,3 @@ def topic_configs(defaults: TopicDefaults, min_insync: int) -> dict[str, str]:
         "segment.bytes": str(defaults.segment_bytes),
         "segment.ms": str(defaults.segment_ms),
     }
-
-
-def boot_id() -> str:
-    """Return an id that changes at each boot of this machine, or an empty string if the system has none."""
-    try:
-        return _BOOT_ID.read_text("ascii").strip()
-    except OSError:
-        return ""
