@@ -110,6 +110,7 @@ def run_kill(arguments: argparse.Namespace) -> int:
 
 def run_restart(arguments: argparse.Namespace) -> int:
     formatted, node, process = _one(arguments)
+    from ..cluster.directory.formatting import refuse_if_in_use
     from ..cluster.directory.process_registry import STOP_PATIENCE, forget, supervisor_of, terminate
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.restart_policy import await_restart
@@ -125,6 +126,7 @@ def run_restart(arguments: argparse.Namespace) -> int:
     if supervisor is not None and formatted.config.restarts(node):
         pid = await_restart(formatted, node, supervisor, 0 if process is None else process.pid).pid
     else:
+        refuse_if_in_use(node, formatted.config.data_of(node))
         forget(formatted.directory)
         pid = launcher.start(node.id)
         await_process(formatted, launcher, node.id, pid)

@@ -11,8 +11,10 @@ They also refuse a voter's directory that has lost its identity, because this vo
 and the number of brokers may change between two starts.
 """
 
+import fcntl
 import os
 import uuid
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -29,7 +31,7 @@ from ...storage.checkpoint import (
 from ...storage.disk.files import FileReader
 from ...storage.disk.interface import StorageError, flush_now
 from ...storage.disk.real import RealDisk
-from ...storage.disk.unsynced import RESERVED
+from ...storage.disk.unsynced import LOCK, RESERVED
 from ...storage.uuids import format_uuid
 from ..config.link_ports import link_ports
 from ..config.ports import chosen_ports, free_addresses
@@ -202,6 +204,20 @@ def claim_directory(formatted: FormattedCluster, node_id: int) -> FormattedClust
         found = DirectoryIdentity(formatted.cluster_id, node_id, new_id(), voters)
         make_identity(directory, found)
     return msgspec.structs.replace(formatted, directories={**formatted.directories, node_id: found.directory_id})
+
+
+def refuse_if_in_use(node: NodeConfig, directory: Path) -> None:
+    """Raise ClusterRefused if a node has locked this directory. That also finds nodes without a record of a living
+    process: threads, and processes in other containers.
+    """
+    with suppress(OSError), (directory / LOCK).open(errors="replace") as lock:  # the node reports other errors
+        try:
+            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise ClusterRefused(
+                f"the data directory of node {node.id}, {directory}, is in use by process {lock.read(32).strip()}: "
+                "stop it first, or choose another data directory."
+            ) from None
 
 
 def _voters(stored: FormattedCluster) -> tuple[int, ...]:

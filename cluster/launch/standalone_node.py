@@ -25,7 +25,7 @@ from ...storage.uuids import format_uuid
 from ..config.addresses import free_ports
 from ..config.ports import kept_ports
 from ..config.settings import ClusterConfig, NodeConfig
-from ..directory.formatting import check_directory, identity_in, make_identity, new_id
+from ..directory.formatting import check_directory, identity_in, make_identity, new_id, refuse_if_in_use
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import links_of, living, supervisor_of
 
@@ -116,6 +116,7 @@ def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
     for process in living(stored.directory):
         if process.node == node_id:
             raise ClusterRefused(f"node {node_id} is running already, as process {process.pid}.")
+    refuse_if_in_use(node, directory)
     release_for_start(str(directory))
     config = _kafka_port(kept_ports(config, stored.config), node_id)
     _refuse_free_ports(config)

@@ -24,7 +24,7 @@ import msgspec
 from ...storage.disk.reserved_space import release_for_start
 from ..config.link_ports import LINKS
 from ..config.settings import ClusterConfig
-from ..directory.formatting import format_cluster
+from ..directory.formatting import format_cluster, refuse_if_in_use
 from ..directory.layout import LINKS_LOG, ClusterRefused, FormattedCluster, PortsTaken, read_formatted
 from ..directory.process_registry import (
     STOP_PATIENCE,
@@ -147,6 +147,7 @@ def prepare(config: ClusterConfig) -> FormattedCluster:
         reason = (error.strerror or "impossible").lower()
         raise ClusterRefused(f"the data directory {directory} cannot be made: {reason}; choose another one.") from None
     for node in config.nodes:
+        refuse_if_in_use(node, config.data_of(node))
         release_for_start(str(config.data_of(node)))
     end_links(directory)  # the proxy stays alive if all nodes were killed
     forget(directory)

@@ -8,8 +8,11 @@ from barnabas import Cluster
 from barnabas.cli.main import main
 from barnabas.cluster.config.loading import local
 from barnabas.cluster.config.overrides import for_chaos
+from barnabas.cluster.directory.layout import ClusterRefused
+from barnabas.cluster.directory.process_registry import record
 from barnabas.cluster.faults.disk_and_clock import Injection, inject
-from barnabas.cluster.launch.standalone_node import format_node
+from barnabas.cluster.launch.standalone_node import format_node, formatted_node
+from barnabas.cluster.launch.supervisor import prepare
 from support.real_clusters import eventually
 
 
@@ -63,3 +66,15 @@ def test_commands_tell_that_the_majority_is_lost(monkeypatch, capsys, printed):
             assert (broker["state"] != "serving", broker["leads"], broker["no_majority_since"]) == (True, 0, since)
         [topic] = json.loads(printed("topic", "describe", "t", "--json", *place))
         assert ({part["leader"] for part in topic["partitions"]}, topic["no_majority_since"]) == ({-1}, since)
+
+
+def test_a_refused_second_start_leaves_the_files_of_the_first_alone(tmp_path):
+    """The record has a process id that means nothing here, as that of another container."""
+    with Cluster(1, data=tmp_path, isolation="thread") as cluster:
+        record(tmp_path, 1, 2**22 + 1)
+        files = [tmp_path / "run" / "node-1.json", tmp_path / "cluster.json"]
+        before = [path.read_bytes() for path in files]
+        for start in (prepare, lambda config: formatted_node(config, 1)):
+            with pytest.raises(ClusterRefused, match="is in use by process"):
+                start(cluster.formatted.asked)
+        assert [path.read_bytes() for path in files] == before

@@ -169,7 +169,7 @@ def test_a_node_that_cannot_start_takes_the_start_with_it(tmp_path: Path) -> Non
 def test_a_directory_in_use_is_refused(tmp_path: Path) -> None:
     with (
         Cluster(brokers=1, isolation="thread", data=tmp_path),
-        pytest.raises(ClusterRefused, match=r"node 1 cannot start: data directory .* is in use by process"),
+        pytest.raises(ClusterRefused, match=r"data directory of node 1, .* is in use by process"),
     ):
         Cluster(brokers=1, isolation="thread", data=tmp_path).start()
 
