@@ -285,10 +285,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
     formatted = existing(data_of(arguments))
     alive = {process.node: process for process in living(formatted.directory)}
     workloads = read_statuses(formatted)
-    states = {
-        node.id: "dead" if formatted.here is None or node.id in formatted.here else "elsewhere"
-        for node in formatted.config.nodes
-    }
+    states = {node.id: "dead" if formatted.is_here(node.id) else "elsewhere" for node in formatted.config.nodes}
     states |= {node: process.state() for node, process in alive.items()}
     asked = [node for node in formatted.config.brokers if states[node.id] == "running"]
     full: set[int] = set()

@@ -199,9 +199,9 @@ class _Foreground:
 def _one(arguments: argparse.Namespace) -> "tuple[FormattedCluster, NodeConfig, NodeProcess | None]":
     """Return the node with this id, and its process if it runs."""
     from ..cluster.directory.discovery import existing
-    from ..cluster.directory.layout import known_node
+    from ..cluster.directory.layout import local_node
     from ..cluster.directory.process_registry import living
 
     formatted = existing(data_of(arguments))
-    node = known_node(formatted, arguments.node)
+    node = local_node(formatted, arguments.node)
     return formatted, node, next((found for found in living(formatted.directory) if found.node == node.id), None)

@@ -21,7 +21,7 @@ from ...actors.messages.describe_cluster import Described
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ...client import Admin
 from ...client.errors import BarnabasError
-from ...cluster.directory.layout import ClusterRefused
+from ...cluster.directory.layout import ClusterRefused, local_node
 from ...cluster.faults.injector import FaultInjector
 from ..common.arguments import WrongUsage
 from ..common.partition_arguments import place
@@ -61,7 +61,7 @@ def parse(text: str) -> FaultTarget | str:
 def resolve(target: FaultTarget, injector: FaultInjector, admin: Admin, chance: Random) -> int:
     """Return the node that has this role now. Waits a while for a leader or a controller. Raises ClusterRefused."""
     if target.kind == "node":
-        return target.node
+        return local_node(injector.formatted, target.node).id
     alive = sorted(node for node, process in injector.alive().items() if process.state() == "running")
     if target.kind in ("broker", "producer", "consumer", "random"):
         fitting = sorted(
@@ -74,7 +74,10 @@ def resolve(target: FaultTarget, injector: FaultInjector, admin: Admin, chance: 
         return chance.choice(fitting)
     deadline = time.monotonic() + PATIENCE
     while True:
-        fitting = [node for node in _fitting(target, admin) if node in alive]
+        holders = _fitting(target, admin)
+        if holders and -1 not in holders and not any(map(injector.formatted.is_here, holders)):
+            local_node(injector.formatted, holders[0])  # raises, and names the machine
+        fitting = [node for node in holders if node in alive]
         if fitting:
             return chance.choice(fitting)
         if time.monotonic() > deadline:

@@ -10,6 +10,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+from ...cluster.directory.discovery import existing
 from ...cluster.directory.process_registry import living
 from ..nodes import restart_command
 from .keys import Action
@@ -42,6 +43,8 @@ class Controls:
         for process in living(self._directory):
             if process.node == node and process.signal(SIGNALS[action.verb]):
                 return f"Node {node}, process {process.pid}, {DONE[action.verb]}."
+        if not existing(self._directory).is_here(node):
+            return f"Node {node} is on another machine."
         return f"Node {node} is not running: r restarts it."
 
     def news(self) -> str:

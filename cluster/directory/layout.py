@@ -81,6 +81,10 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         places = [node.kafka_advertised for node in self.config.brokers]
         return ",".join(place for place in places if place is not None)
 
+    def is_here(self, node: int) -> bool:
+        """Whether the node has its data on this machine."""
+        return self.here is None or node in self.here
+
     def listeners_of(self, node: NodeConfig) -> tuple[Listener, ...]:
         """Return the node's listeners. PLAINTEXT is Kafka's name for one without encryption and authentication."""
         advertised = node.kafka_advertised
@@ -145,6 +149,16 @@ def known_node(formatted: FormattedCluster, node: int) -> NodeConfig:
             return found
     every = nodes_in_words([found.id for found in formatted.config.nodes])
     raise ClusterRefused(f"there is no node {node} in the cluster in {formatted.directory}: it has {every}.")
+
+
+def local_node(formatted: FormattedCluster, node: int) -> NodeConfig:
+    """Like `known_node`, but also refuses a node of another machine."""
+    found = known_node(formatted, node)
+    if not formatted.is_here(node):
+        raise ClusterRefused(
+            f"node {node} is not on this machine, but at {found.address.removeprefix('tcp://')}: run the command there."
+        )
+    return found
 
 
 def nodes_in_words(nodes: Collection[int]) -> str:

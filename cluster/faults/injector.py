@@ -37,7 +37,7 @@ from typing import Literal, get_args
 import msgspec
 from msgspec.structs import replace
 
-from ..directory.layout import EVENTS_FILE, LOG_FILE, OLD_EVENTS_FILE, ClusterRefused, FormattedCluster, known_node
+from ..directory.layout import EVENTS_FILE, LOG_FILE, OLD_EVENTS_FILE, ClusterRefused, FormattedCluster, local_node
 from ..directory.process_registry import STOP_PATIENCE, NodeProcess, kill, living, running_nodes, terminate
 from ..directory.rotating_log import OLD_LOG_FILES
 from .disk_and_clock import NOTHING, Injection, allowed, control_directory, inject, injected
@@ -99,7 +99,7 @@ class FaultInjector:
 
     def inject(self, fault: NodeFault) -> str:
         """Inject a fault, and return a sentence about what was done. The fault is in force on return."""
-        node = known_node(self.formatted, fault.node) if fault.node else None
+        node = local_node(self.formatted, fault.node) if fault.node else None
         if node is not None and node.is_client and fault.do in (*LINKS, *INJECTED):
             raise ClusterRefused(
                 f"node {node.id} is a {node.actors[0]}, and `{fault.do}` is a fault of brokers and controllers: kill, "
@@ -185,9 +185,10 @@ class FaultInjector:
         return done
 
     def _dead(self, fault: NodeFault) -> list[int]:
-        """Return the nodes of this fault that are not running."""
+        """Return the nodes of this fault that belong to this machine and are not running."""
         alive = self.alive()
-        return [node for node in ([fault.node] if fault.node else self.nodes) if node not in alive]
+        nodes = [fault.node] if fault.node else self.nodes
+        return [node for node in nodes if node not in alive and self.formatted.is_here(node)]
 
     # --- Processes ---
 

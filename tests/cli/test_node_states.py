@@ -1,16 +1,20 @@
 """Commands and clients tell the truth about a full disk, a lost majority, and about nodes on other machines."""
 
 import json
+from random import Random
+from types import SimpleNamespace
 
 import pytest
 
 from barnabas import Cluster
+from barnabas.cli.chaos.targets import parse, resolve
 from barnabas.cli.main import main
 from barnabas.cluster.config.loading import local
 from barnabas.cluster.config.overrides import for_chaos
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.directory.process_registry import record
 from barnabas.cluster.faults.disk_and_clock import Injection, inject
+from barnabas.cluster.faults.injector import FaultInjector
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import prepare
 from support.real_clusters import eventually
@@ -78,3 +82,19 @@ def test_a_refused_second_start_leaves_the_files_of_the_first_alone(tmp_path):
             with pytest.raises(ClusterRefused, match="is in use by process"):
                 start(cluster.formatted.asked)
         assert [path.read_bytes() for path in files] == before
+
+
+def test_commands_leave_a_node_of_another_machine_alone(tmp_path, capsys):
+    formatted = format_node(local(3, data=str(tmp_path)).with_ports(), 1, "the-id")
+    for command in ("restart", "kill"):
+        assert main([command, "2", "--data", str(tmp_path)]) == 1
+        assert "node 2 is not on this machine" in capsys.readouterr().err
+    started = []
+    injector = FaultInjector(formatted, started.extend)
+    admin = SimpleNamespace(describe_cluster=lambda timeout: SimpleNamespace(controller=2))
+    for target in ("2", "controller"):
+        with pytest.raises(ClusterRefused, match="node 2 is not on this machine"):
+            resolve(parse(target), injector, admin, Random(1))
+    injector.heal()
+    assert started == [1]
+    assert not (tmp_path / "node-2").exists()
