@@ -97,12 +97,12 @@ def _derived(finding: Finding) -> bool:
 
 def _sentence(node: str, directory: str, others: list[str], data: str | None, *, hurt: bool) -> str:
     if directory == "":
-        return f"restore the file from a copy of {node}; without its identity the node cannot join the cluster"
+        return f"restore the file, and no other, from a copy of {node}; the node needs its identity to join"
     if not hurt:
         return "nothing: the broker creates this file again"
     if directory == METADATA:
         return (
-            f"keep {node} down until its directory is restored from a copy: its vote is lost; the cluster "
+            f"keep {node} down: its vote is lost, and with older data it might vote twice; the cluster "
             "works while a majority of its controllers is up"
         )
     topic, _, partition = directory.rpartition("-")

@@ -13,7 +13,7 @@ from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 
 PATH = "metadata/quorum-state"
 LEVEL = 1
-MUST_NOT_VOTE = ", and without it this controller might vote twice: restore the node's data directory from a backup"
+MUST_NOT_VOTE = ", and without it this controller might vote twice: leave the node off, and never restore its files"
 
 
 class QuorumState(msgspec.Struct, frozen=True):

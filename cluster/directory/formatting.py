@@ -117,8 +117,7 @@ def _usable(
     if len(found.keys() & set(voters)) * 2 > len(voters) and any(node.id in found for node in config.brokers):
         return found
     if isinstance(refusals[0], LostDirectory):
-        advice = str(refusals[0]).removesuffix(".")
-        raise ClusterRefused(f"{advice}, or start a new cluster with another data directory.")
+        raise ClusterRefused(f"{refusals[0]} Without it, only a new cluster in another data directory can start.")
     raise refusals[0]
 
 
@@ -172,7 +171,7 @@ def check_directory(
         if expected is not None and node.is_controller:
             raise LostDirectory(
                 f"the data directory of node {node.id}, {directory}, is empty, but this controller has voted before: "
-                "mount its disk, or restore the directory from a backup."
+                "mount its disk, or else leave the node off: with an older copy of its data it might vote twice."
             )
         return
     try:
@@ -185,7 +184,7 @@ def check_directory(
     if expected is not None and found.directory_id != expected and node.is_controller:
         raise LostDirectory(
             f"the data directory of node {node.id}, {directory}, is not the one in which this controller has voted "
-            f"before (its id is {found.directory_id}, expected {expected}): restore that one."
+            f"before (its id is {found.directory_id}, expected {expected}): mount that one."
         )
 
 
@@ -241,7 +240,7 @@ def identity_in(node: NodeConfig, directory: Path) -> DirectoryIdentity | None:
     if identity is None and names & _USED:
         raise ClusterRefused(
             f"the data directory of node {node.id}, {directory}, has lost its {IDENTITY}, which says whose data it is: "
-            "restore it from a backup."
+            "put back a copy of this one file, which never changes."
         )
     if identity is None and names - _OURS:
         stranger = min(names - _OURS)

@@ -104,8 +104,8 @@ def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
     check_directory(node, directory, found, stored.cluster_id, _voters(config), stored)
     if found is None:
         raise ClusterRefused(
-            f"the data directory of node {node_id}, {directory}, is empty, though the cluster is formatted: restore "
-            "it, or add `--format --cluster-id " + stored.cluster_id + "` once to begin with an empty broker."
+            f"the data directory of node {node_id}, {directory}, is empty, though the cluster is formatted: mount "
+            "its disk, or add `--format --cluster-id " + stored.cluster_id + "` once to begin with an empty broker."
         )
     supervisor = supervisor_of(stored.directory)
     if supervisor is not None and config.restarts(node):

@@ -155,10 +155,10 @@ def emptied(node: Path) -> None:
     [
         (
             gone,
-            "this controller has voted before: mount its disk, or restore the directory from a backup.",
+            "mount its disk, or else leave the node off: with an older copy of its data it might vote twice.",
         ),
-        (zeroed, "cannot be used: meta.properties is damaged: restore it from a backup."),
-        (emptied, "might vote twice: restore the node's data directory from a backup."),
+        (zeroed, "cannot be used: meta.properties is damaged: put back a copy of this one file, which never changes."),
+        (emptied, "might vote twice: leave the node off, and never restore its files."),
     ],
 )
 def test_two_nodes_serve_every_record_when_the_third_has_lost_its_disk_or_a_file(

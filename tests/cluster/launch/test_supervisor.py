@@ -138,7 +138,7 @@ def test_the_others_are_formatted_without_a_controller_that_has_lost_its_directo
         claim_directory(first, 2)
     assert str(caught.value) == (
         f"the data directory of node 2, {tmp_path}/node-2, is empty, but this controller has voted before: mount its "
-        "disk, or restore the directory from a backup."
+        "disk, or else leave the node off: with an older copy of its data it might vote twice."
     )
 
 
@@ -148,7 +148,8 @@ def test_a_cluster_that_has_lost_most_of_its_controllers_is_refused(tmp_path: Pa
     (tmp_path / "node-3" / "meta.properties").write_bytes(b"")
     assert refused(local(3, data=str(tmp_path))) == (
         f"the data directory of node 2, {tmp_path}/node-2, is empty, but this controller has voted before: mount its "
-        "disk, or restore the directory from a backup, or start a new cluster with another data directory."
+        "disk, or else leave the node off: with an older copy of its data it might vote twice. Without it, only a new "
+        "cluster in another data directory can start."
     )
 
 
@@ -164,7 +165,7 @@ def test_an_identity_that_is_empty_zeroed_or_missing_concerns_its_own_node(
     else:
         identity.write_bytes(content)
     assert format_cluster(local(3, data=str(tmp_path))) == first
-    with pytest.raises(ClusterRefused, match=r"meta\.properties.*: restore it from a backup\."):
+    with pytest.raises(ClusterRefused, match=r"meta\.properties.*: put back a copy of this one file"):
         claim_directory(first, 2)
     assert identity.exists() == (content is not None)
 
