@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from ..storage.checkpoint import RECOVERY_POINTS, read_offsets
 from ..storage.disk.files import FileReader
+from ..storage.disk.full_sync import full_sync
 from ..storage.log.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 from ..storage.verify import Finding
 
@@ -81,7 +82,7 @@ def set_aside(repair: Repair, data: Path) -> str | None:
     path.rename(path.with_name(f"{repair.file}{ASIDE}"))
     descriptor = os.open(path.parent, os.O_RDONLY)
     try:
-        os.fsync(descriptor)
+        full_sync(descriptor)
     finally:
         os.close(descriptor)
     return f"{repair.file}{ASIDE}"

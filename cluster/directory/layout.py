@@ -6,7 +6,6 @@ Every command that looks for a cluster imports this module, so it imports nothin
 creates and checks the directories.
 """
 
-import os
 from collections.abc import Collection
 from pathlib import Path
 from typing import NamedTuple
@@ -14,6 +13,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from ...storage.disk.full_sync import full_sync
 from ..config.link_ports import LinkPorts
 from ..config.ports import asked_again
 from ..config.settings import ClusterConfig, Level, NodeConfig
@@ -135,7 +135,7 @@ def _write(path: Path, data: bytes) -> None:
         with temporary.open("wb") as file:
             file.write(data)
             file.flush()
-            os.fsync(file.fileno())
+            full_sync(file.fileno())
         temporary.replace(path)
     except OSError as error:
         reason = (error.strerror or "unwritable").lower()

@@ -22,9 +22,7 @@ success without the data. A lack of descriptors is no such error, so the flush w
 from __future__ import annotations
 
 import errno
-import fcntl
 import os
-import sys
 import threading
 import time
 from collections import deque
@@ -32,6 +30,7 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from queue import SimpleQueue
 
+from .full_sync import full_sync
 from .interface import Buffer, Generation, StorageError
 from .path_tree import PathTree
 from .syncfs import FileSystemSync, syncfs, syncfs_suffices, unwritten_bytes
@@ -73,13 +72,10 @@ class System:
         return 0 if few else found.f_bavail * found.f_frsize
 
     def sync_file(self, fd: int) -> None:
-        if sys.platform == "darwin":
-            fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # fsync on macOS does not flush the drive's cache
-        else:
-            os.fdatasync(fd)
+        full_sync(fd, data_only=True)
 
     def sync_directory(self, fd: int) -> None:
-        os.fsync(fd)
+        full_sync(fd)
 
     def can_sync_all(self, root: str) -> bool:
         return syncfs_suffices(root)

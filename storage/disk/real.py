@@ -38,6 +38,7 @@ from typing import TypeVar
 from .descriptors import descriptor_budget
 from .files import FileReader, OpenFile, OpenFiles
 from .flush import OUT_OF_DESCRIPTORS, FlushTarget, FlushThreads, Pending, RealFlush, System, sentence
+from .full_sync import full_sync
 from .held_files import FileHold, FileHolds
 from .interface import ONE_BUFFER, Buffer, DiskFull, FlushTask, Generation, OutOfDescriptors, StorageError
 from .path_tree import parent
@@ -395,7 +396,7 @@ class RealDisk(FileReader):
         try:
             shutil.copyfile(self._full(path), temporary)
             with open(temporary, "rb") as copy:
-                os.fsync(copy.fileno())  # a power failure must not replace durable records by an empty file
+                full_sync(copy.fileno())  # a power failure must not replace durable records by an empty file
             with self._rename_lock:
                 os.replace(temporary, self._full(path))
         except OSError as error:
