@@ -76,9 +76,14 @@ def idle(seconds: float) -> IdleReport:
         before, began = cpu_seconds(processes), time.monotonic()
         time.sleep(seconds)
         spent, passed = cpu_seconds(processes) - before, time.monotonic() - began
-        pss = sum(process.memory_full_info().pss for process in processes)
+        pss = sum(map(memory_of, processes))
         requests = single_requests(cluster, min(seconds / 4, 3.0))
     return IdleReport(round(passed, 1), round(100 * spent / passed, 2), round(pss / 1e6, 1), requests)
+
+
+def memory_of(process: psutil.Process) -> int:
+    """Return the proportional memory of a process. Only Linux has it; elsewhere shared pages count in full."""
+    return int(process.memory_full_info().pss if psutil.LINUX else process.memory_info().rss)
 
 
 def barnabas(words: list[str], given: bytes = b"", timeout: float = 60.0) -> float:
@@ -119,7 +124,8 @@ def run_idle(arguments: argparse.Namespace) -> int:
     if arguments.json:
         print_json(report)
     else:
-        print(f"idle for {report.seconds:.0f} s: {report.cpu_percent:.1f} % of one core, {report.pss_mb:.0f} MB PSS")
+        kind = "PSS" if psutil.LINUX else "RSS"
+        print(f"idle for {report.seconds:.0f} s: {report.cpu_percent:.1f} % of one core, {report.pss_mb:.0f} MB {kind}")
         for kind, median in report.request_p50_ms.items():
             print(f"a single write, durability {kind}: p50 {median} ms")
     return 0
