@@ -1,11 +1,12 @@
 """Parses addresses of the form `tcp://HOST:PORT` (the scheme is optional), and chooses free ports."""
 
-import errno
 import ipaddress
 import re
 import socket
 from random import SystemRandom
 from typing import NamedTuple
+
+from ...transport.endpoints import is_bound
 
 EXPECTED = '"HOST:PORT" or "tcp://HOST:PORT" with a port from 0 to 65535'
 
@@ -95,14 +96,7 @@ def free_ports(endpoints: list[Endpoint]) -> list[Endpoint]:
 
 def is_taken(endpoint: Endpoint) -> bool:
     """Whether another socket listens at this endpoint now. False if the system does not tell."""
-    host = endpoint.host.strip("[]")
-    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as trial:
-        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # ignore connections that have ended
-        try:
-            trial.bind((host, endpoint.port))
-        except OSError as error:
-            return error.errno == errno.EADDRINUSE
-    return False
+    return is_bound(endpoint.host.strip("[]"), endpoint.port)
 
 
 def _listener(host: str) -> socket.socket:

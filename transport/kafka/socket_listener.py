@@ -9,11 +9,11 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
-import sys
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import cast
 
+from ..endpoints import BINDS_BESIDE_WILDCARD
 from ..errors import PortTaken, TransportError
 from .connection import Connection
 from .limits import WRITE_AHEAD, Limits
@@ -27,9 +27,6 @@ PENDING = 1_024
 """The number of connections that may wait in the operating system to be accepted. A thousand clients may connect at the
 same time after another broker has failed.
 """
-
-BINDS_BESIDE_WILDCARD = sys.platform != "linux"
-"""Whether SO_REUSEADDR lets 127.0.0.1:9092 be bound beside another program's *:9092, as on macOS."""
 
 
 class SocketListener(KafkaListener):

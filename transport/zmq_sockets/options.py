@@ -7,6 +7,7 @@ from typing import TypeAlias
 
 import zmq
 
+from ..endpoints import BINDS_BESIDE_WILDCARD, host_and_port, is_address, is_bound
 from ..errors import PortTaken, TransportError
 from .send_budget import HIGH_WATER_MARK, MAX_FRAME
 
@@ -83,6 +84,8 @@ def bind(socket: zmq.Socket[bytes], endpoint: str, *, insecure: bool) -> str:
             f"{endpoint} can be reached from other machines without a password, expected a loopback address: "
             "use 127.0.0.1, or say insecure = true"
         )
+    if BINDS_BESIDE_WILDCARD and is_address(endpoint) and is_bound(*host_and_port(endpoint)):
+        raise PortTaken(f"cannot listen on {endpoint}: Address already in use", endpoint.removeprefix("tcp://"))
     try:
         socket.bind(endpoint)
     except zmq.ZMQError as error:
