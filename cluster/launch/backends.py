@@ -26,8 +26,9 @@ from ..directory.process_registry import (
 from ..directory.temporary_directories import DirectoryRemover
 from ..faults.links.control import LinkControl
 from ..faults.links.cuts import Cuts
+from .remote_launcher import RemoteLauncher
 from .startup import Launching, start
-from .supervisor import RemoteLauncher, enough, start_links, stop_nodes
+from .supervisor import enough, start_links, stop_nodes
 
 Isolation = Literal["process", "thread"]
 

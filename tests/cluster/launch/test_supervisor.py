@@ -22,9 +22,9 @@ from barnabas.cluster.directory.discovery import find
 from barnabas.cluster.directory.formatting import claim_directory, format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, read_formatted
 from barnabas.cluster.directory.process_registry import NodeProcess, kill, living, record, recorded, terminate
-from barnabas.cluster.launch import supervisor
 from barnabas.cluster.launch.fork_server import delete
-from barnabas.cluster.launch.supervisor import RemoteLauncher, prepare
+from barnabas.cluster.launch.remote_launcher import RemoteLauncher
+from barnabas.cluster.launch.supervisor import prepare
 from barnabas.cluster.node.reports import NodeReport
 from barnabas.storage.checkpoint import read_identity
 from barnabas.storage.disk.files import FileReader
@@ -487,7 +487,7 @@ def test_what_a_node_says_right_after_its_start_is_heard_and_what_an_earlier_one
 
 
 def test_a_launcher_may_delete_for_longer_than_its_program_waits_for_a_sign(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(supervisor, "CLOSE_PATIENCE", 2.0)
+    monkeypatch.setattr("barnabas.cluster.launch.remote_launcher.CLOSE_PATIENCE", 2.0)
     slow = "import sys, time; sys.stdin.read(); [(time.sleep(0.25), print('.', end='', flush=True)) for _ in range(10)]"
     launcher = RemoteLauncher.__new__(RemoteLauncher)
     launcher._process = subprocess.Popen(
