@@ -1,8 +1,6 @@
 """`up`, `down`, `ps` and `cluster describe`: start, stop and show a cluster."""
 
 import argparse
-import os
-import signal
 import sys
 import time
 from collections.abc import Callable
@@ -12,6 +10,7 @@ from ..cluster.config.shipped import CONFIGS
 from . import upgrade
 from .common.arguments import DATA, Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, running
 from .common.cluster_options import add_cluster_options, named_config, with_options
+from .common.daemon import detach, fork_supervisor
 from .common.ending_signals import interrupt_on_ending_signals
 from .common.majority import broker_state, lost_since, warn_if_lost
 
@@ -101,7 +100,7 @@ def run_up(arguments: argparse.Namespace) -> int:
     supervised = any(config.restarts(node) for node in config.nodes)
     ready = -1  # a descriptor that tells a waiting parent process when the cluster is ready; -1: none
     if supervised and arguments.detach:
-        code, ready = _leave_supervisor()
+        code, ready = fork_supervisor()
         if ready == -1:
             return code
     interrupt_on_ending_signals()
@@ -184,31 +183,6 @@ class _Seldom:
             print(text, flush=True)
 
 
-def _leave_supervisor() -> tuple[int, int]:
-    """Fork the supervisor. The child gets 0 and a descriptor, to which it writes when the cluster is ready. The parent
-    gets the exit code and -1.
-    """
-    from ..cluster.launch.fork_server import default_signals
-
-    default_signals()
-    reading, writing = os.pipe()
-    sys.stdout.flush()
-    child = os.fork()
-    if child == 0:
-        os.close(reading)
-        os.setsid()
-        return 0, writing
-    os.close(writing)
-    try:
-        if code := os.read(reading, 1):
-            return code[0], -1
-    except KeyboardInterrupt:
-        os.kill(child, signal.SIGTERM)
-        os.waitpid(child, 0)
-        raise
-    return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), -1  # the child has printed the reason
-
-
 def _watch(
     formatted: "FormattedCluster",
     launcher: "ForkServer",
@@ -233,7 +207,7 @@ def _watch(
     if ready == -1:
         print("Ctrl-C stops it", flush=True)
     else:
-        write = _to_log(formatted, ready, code)
+        write = detach(formatted, ready, code)
     try:
         watching.run()
     except KeyboardInterrupt:
@@ -245,23 +219,6 @@ def _watch(
 
 def _say(sentence: str) -> None:
     print(sentence, flush=True)
-
-
-def _to_log(formatted: "FormattedCluster", ready: int, code: int) -> Callable[[str], None]:
-    """Let the waiting parent process end. From now on this process writes to `DATA/supervisor.log`, with the function
-    that is returned.
-    """
-    from ..cluster.directory.rotating_log import RotatingLog
-
-    path = formatted.directory / "supervisor.log"
-    print(f"process {os.getpid()} restarts nodes that end, and logs it in {path}", flush=True)
-    log = RotatingLog(path, standard_streams=True)
-    nothing = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(nothing, 0)
-    os.close(nothing)
-    os.write(ready, bytes([code]))
-    os.close(ready)
-    return lambda line: log.write(f"{line}\n")
 
 
 def run_down(arguments: argparse.Namespace) -> int:
