@@ -31,7 +31,7 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "topics", "produce", "consume", "groups", "delete_records", "brokers", "reassign",
-    "elections", "events", "explain", "trace", "dashboard", "chaos", "verify", "simulate.command", "demo",
+    "elections", "events", "explain", "trace", "dashboard", "chaos.command", "verify", "simulate.command", "demo",
     "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
