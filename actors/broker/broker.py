@@ -49,6 +49,7 @@ from ..messages.metrics import Measure
 from ..messages.partial_reads import CheckRecords
 from ..messages.produce import GiveProducerId, Produce
 from ..messages.replication import Fetch, Fetched, Synced
+from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..metadata.image import MetadataImage
 from ..replication.fetch_sessions import FetchSessionTimer, HighWatermarkTimer
@@ -140,22 +141,23 @@ class Broker(Actor):
     def __init__(self, config: BrokerConfig) -> None:
         self.config = config
         self.me = config.id
+        self.controllers = ControllerChannel(config.controllers)
         self.lifecycle = BrokerLifecycle(
             config.id,
             config.cluster_id,
             config.directory_id,
             config.rack,
-            config.controllers,
+            self.controllers,
             config.heartbeat_ms,
             config.lease_ms,
             config.listeners,
         )
-        self.metadata = MetadataFollower(config.cluster_id, config.controllers)
+        self.metadata = MetadataFollower(config.cluster_id, self.controllers)
         self.metadata.image.static_configs = config.static_configs
         self.replica_manager = Replicas(config.id)
         self.offline_replicas = OfflineReplicas(
             config.id,
-            config.controllers,
+            self.controllers,
             self.replica_manager,
             self.lifecycle,
             self.metadata,
@@ -168,7 +170,7 @@ class Broker(Actor):
         served = ServedPartitions(
             self.replica_manager.open, self.offline_replicas, self.metadata, self.lifecycle, self.controlled_shutdown
         )
-        self.isr_proposals = IsrProposals(config.id, config.controllers)
+        self.isr_proposals = IsrProposals(config.id, self.controllers)
         self.follower_fetches = FollowerFetches(
             self.replica_manager.open,
             self.metadata,
@@ -200,20 +202,20 @@ class Broker(Actor):
         self.queries = BrokerQueries(
             config.id,
             config.cluster_id,
-            config.controllers,
+            self.controllers,
             config.broadcasts,
             self.metadata,
             self.replica_manager.open,
         )
-        self.producer_ids = ProducerIdPool(config.id, config.controllers)
+        self.producer_ids = ProducerIdPool(config.id, self.controllers)
         self.reads = Reads(served, self._failed)
         self.writes = Writes(served, self._appended, self._advance, self._failed)
         self.overtaking_guard = self.writes.guard
         self.corrupt_logs = CorruptLogs(
-            config.id, config.controllers, self.replica_manager, self.lifecycle, self.metadata, self.writes.purgatory
+            config.id, self.controllers, self.replica_manager, self.lifecycle, self.metadata, self.writes.purgatory
         )
         self.metrics = Metrics(config.id, self.replica_manager.open, self.lifecycle)
-        self.coordinator_lookup = CoordinatorLookup(config.id, config.controllers, self.lifecycle, self.metadata)
+        self.coordinator_lookup = CoordinatorLookup(config.id, self.controllers, self.lifecycle, self.metadata)
         self.coordinator_logs = CoordinatorLogs(
             served, self.metadata, self._appended, self._failed, config.coordinators
         )
@@ -344,7 +346,7 @@ class Broker(Actor):
                 self._apply_roles_of(message, ctx)
                 self.record_deletion.delete(sender, message, ctx)
             case GiveProducerId():
-                self.producer_ids.give(sender, message, self.lifecycle.active, self.broker_epoch, ctx)
+                self.producer_ids.give(sender, message, self.broker_epoch, ctx)
             case ProducerIdsReserved():
                 self.producer_ids.reserved(message, ctx)
             case CheckRecords():
@@ -386,7 +388,7 @@ class Broker(Actor):
             case ProposalTimer():
                 self.isr_maintenance.on_timer(ctx)
             case ProducerIdTimer():
-                self.producer_ids.on_timer(self.lifecycle.active, self.broker_epoch, ctx)
+                self.producer_ids.on_timer(self.broker_epoch, ctx)
             case LookupTimer() | InternalTopicTimer():
                 self.coordinator_lookup.on_timer(timer, ctx)
             case MetadataWaitTimer():

@@ -8,12 +8,10 @@ topic is in the metadata. A repeated request has no further effect.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 import msgspec
 
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Timer, address
+from ..kernel import Address, Context, Timer
 from ..messages.coordinators import (
     CoordinatorKind,
     CoordinatorPlace,
@@ -23,6 +21,7 @@ from ..messages.coordinators import (
     InternalTopicCreated,
 )
 from ..messages.envelope import Partition
+from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS, partition_of
 from .lifecycle import BrokerLifecycle
@@ -62,7 +61,7 @@ class CoordinatorLookup:
     def __init__(
         self,
         broker: int,
-        controllers: Mapping[int, str],
+        controllers: ControllerChannel,
         lifecycle: BrokerLifecycle,
         metadata: MetadataFollower,
     ) -> None:
@@ -73,7 +72,6 @@ class CoordinatorLookup:
         self._waiting: dict[int, _Waiting] = {}
         self._create_request_ids: dict[str, int] = {}  # by topic: the id of the newest request to create it
         self._last_id = 0
-        self._controller_index = 0
 
     def find(self, sender: Address, request: FindCoordinator, ctx: Context) -> None:
         """Answer a `FindCoordinator` request at once, or when the topic for the coordinator's state exists."""
@@ -105,8 +103,8 @@ class CoordinatorLookup:
         for topic, asked in self._create_request_ids.items():
             if asked != answer.id or answer.error is not ErrorCode.NOT_CONTROLLER:
                 continue
-            if answer.leader in self._controllers and answer.leader != self._lifecycle.active:
-                self._lifecycle.active = answer.leader
+            if answer.leader in self._controllers and answer.leader != self._controllers.active:
+                self._controllers.active = answer.leader
                 self._ask(topic, ctx)
                 return
 
@@ -126,15 +124,10 @@ class CoordinatorLookup:
             ctx.send(waiting.sender, self._answer(waiting.request))
 
     def _ask(self, topic: str, ctx: Context) -> None:
-        order = sorted(self._controllers)
-        active = self._lifecycle.active
-        if active not in self._controllers:
-            active = order[self._controller_index % len(order)]
-            self._controller_index += 1
         self._last_id += 1
         self._create_request_ids[topic] = self._last_id
         request = CreateInternalTopic(self._last_id, self._broker, self._lifecycle.broker_epoch, topic)
-        ctx.send(address(self._controllers[active], "controller"), request)
+        self._controllers.ask(request, ctx)
         ctx.set_timer(InternalTopicTimer(topic), RETRY_MS)
 
     def _answer(self, request: FindCoordinator) -> CoordinatorsFound:

@@ -15,12 +15,11 @@ without a leader, and the log stays in its place.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from ..errors import ErrorCode
 from ..events import broker as events
-from ..kernel import Context, address
+from ..kernel import Context
 from ..messages.brokers import ReportDamage
+from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..metadata.state import PartitionState
 from ..replication.replica import Replica
@@ -35,7 +34,7 @@ class CorruptLogs:
     def __init__(
         self,
         broker: int,
-        controllers: Mapping[int, str],
+        controllers: ControllerChannel,
         logs: Replicas,
         lifecycle: BrokerLifecycle,
         metadata: MetadataFollower,
@@ -61,12 +60,11 @@ class CorruptLogs:
 
     def report(self, replica: Replica, ctx: Context) -> None:
         """Ask the active controller to remove this replica from ISR and ELR, and to raise the leader epoch."""
-        active = self._controllers.get(self._lifecycle.active)
         state = self._metadata.image.partitions.get(replica.partition)
-        if active is not None and state is not None:
+        if state is not None:
             epoch = self._lifecycle.broker_epoch
             report = ReportDamage(self._broker, epoch, replica.partition, state.leader_epoch)
-            ctx.send(address(active, "controller"), report)
+            self._controllers.tell_active(report, ctx)
 
     def is_still_counted(self, replica: Replica, state: PartitionState) -> bool:
         """Whether the replica may still be in ISR or ELR, or the leader epoch has not risen yet."""

@@ -47,11 +47,11 @@ class IsrMaintenance:
 
     def propose(self, ctx: Context) -> None:
         """Send the proposals, unless a request is outstanding."""
-        self._proposals.poll(self._lifecycle.active, self._lifecycle.broker_epoch, ctx)
+        self._proposals.poll(self._lifecycle.broker_epoch, ctx)
 
     def on_timer(self, ctx: Context) -> None:
         """Send the proposals again: the answer is overdue, or a pause is over."""
-        self._proposals.on_timer(self._lifecycle.active, self._lifecycle.broker_epoch, ctx)
+        self._proposals.on_timer(self._lifecycle.broker_epoch, ctx)
 
     def committed(self, replica: Replica, state: PartitionState, ctx: Context) -> bool:
         """Take the ISR from committed metadata within a leader epoch. Return True if it has changed."""
@@ -69,7 +69,7 @@ class IsrMaintenance:
             return
         if answer.error is not ErrorCode.NONE:
             if answer.leader >= 0:
-                self._lifecycle.active = answer.leader
+                self._proposals.controllers.active = answer.leader
             ctx.set_timer(ProposalTimer(), PROPOSAL_PAUSE_MS)
             return
         for result in answer.results:

@@ -19,8 +19,9 @@ from typing import Literal
 
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
-from ..kernel import Context, Millis, PeriodicTimer, Timer, address, idle_interval_ms
+from ..kernel import Context, Millis, PeriodicTimer, Timer, idle_interval_ms
 from ..messages.brokers import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
+from ..metadata.controller_channel import ControllerChannel
 
 LOGS_PER_MS = 10
 """How many logs in the registration add one millisecond to the wait for an answer. The controller needs time for
@@ -50,7 +51,7 @@ class BrokerLifecycle:
         cluster_id: str,
         directory_id: str,
         rack: str,
-        controllers: dict[int, str],
+        controllers: ControllerChannel,
         heartbeat_ms: int,
         lease_ms: int,
         listeners: Mapping[str, str] | None = None,
@@ -65,7 +66,6 @@ class BrokerLifecycle:
         self.lease_ms = lease_ms
         self.state: State = "recovering"
         self.broker_epoch = -1
-        self.active = -1  # the active controller, as far as known
         self.refused = ""  # why the last registration was refused
         self.may_stop = False
         self.fenced = True
@@ -74,7 +74,6 @@ class BrokerLifecycle:
         # The flush generation at which the count of starts in the registration is durable.
         self._after: Generation | None = None
         self._request = 0
-        self._controller_index = 0
         self._last_controller = -1  # the controller that was asked last
         self._sequence = 0
         self._answered_sequence = 0  # the last heartbeat that an active controller has answered
@@ -133,12 +132,11 @@ class BrokerLifecycle:
 
     def _ask(self, ctx: Context) -> None:
         assert self._register is not None
-        order = sorted(self.controllers)
-        target = self.active if self.active in self.controllers else order[self._controller_index % len(order)]
-        self._controller_index += 1
-        self._last_controller = target
-        self.active = -1
-        ctx.send(address(self.controllers[target], "controller"), self._register, after=self._after)
+        controllers = self.controllers
+        following = controllers.next_in_turn(Register)
+        self._last_controller = controllers.active if controllers.active in controllers else following
+        controllers.active = -1
+        controllers.send(self._last_controller, self._register, ctx, after=self._after)
         ctx.set_timer(RegisterTimer(), 100 + len(self._register.recovered) // LOGS_PER_MS + ctx.random.randint(0, 50))
 
     def on_registered(self, answer: Registered, ctx: Context) -> bool:
@@ -156,7 +154,7 @@ class BrokerLifecycle:
         asked, self._last_controller = self._last_controller, -1
         known = answer.leader in self.controllers and answer.leader != asked
         if answer.error is ErrorCode.NOT_CONTROLLER and known:
-            self.active = answer.leader
+            self.controllers.active = answer.leader
             self._ask(ctx)
         return False
 
@@ -169,7 +167,7 @@ class BrokerLifecycle:
     def on_active_controller(self, active: int, ctx: Context) -> None:
         """A broadcast has named the active controller: register there at once."""
         if self.state == "registering" and active in self.controllers and active != self._last_controller:
-            self.active = active
+            self.controllers.active = active
             self._ask(ctx)
 
     # --- Heartbeats ---
@@ -193,8 +191,7 @@ class BrokerLifecycle:
             self.state == "stopping",
             self._answered_sequence,
         )
-        for _, endpoint in sorted(self.controllers.items()):
-            ctx.send(address(endpoint, "controller"), beat)
+        self.controllers.tell_all(beat, ctx)
         ctx.set_timer(HeartbeatTimer(), self.heartbeat_ms)
 
     def on_metadata(self, metadata_end: int, controller_epoch: int, ctx: Context) -> None:
@@ -217,7 +214,7 @@ class BrokerLifecycle:
         if sent is None or reply.error is not ErrorCode.NONE or 0 <= reply.controller_epoch < newest_epoch:
             return
         self._answered_sequence = max(self._answered_sequence, reply.sequence)
-        self.active = reply.leader
+        self.controllers.active = reply.leader
         self.fenced = reply.fenced
         if not reply.fenced:
             self.lease_until = max(self.lease_until, Millis(sent + self.lease_ms))

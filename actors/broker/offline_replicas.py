@@ -19,15 +19,16 @@ concerns the whole process. These errors are raised again and stop the node.
 from __future__ import annotations
 
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
 import msgspec
 
 from ...storage.disk.interface import DiskFull, Generation, OutOfDescriptors, StorageError
 from ..events import broker as events
-from ..kernel import Context, address
+from ..kernel import Context
 from ..messages.brokers import AlterReplicaState
 from ..messages.envelope import Partition
+from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..replication.replica import Replica
 from .lifecycle import BrokerLifecycle
@@ -49,7 +50,7 @@ class OfflineReplicas:
     def __init__(
         self,
         broker: int,
-        controllers: Mapping[int, str],
+        controllers: ControllerChannel,
         logs: Replicas,
         lifecycle: BrokerLifecycle,
         metadata: MetadataFollower,
@@ -100,15 +101,14 @@ class OfflineReplicas:
     def report(self, partition: Partition, ctx: Context) -> None:
         """Tell the active controller whether this replica can be used, if the metadata does not show it yet."""
         state = self._metadata.image.partitions.get(partition)
-        active = self._controllers.get(self._lifecycle.active)
-        if state is None or active is None or self._broker not in state.replicas:
+        if state is None or self._broker not in state.replicas:
             return
         offline = self._offline.get(partition)
         if (self._broker in state.offline) != (offline is not None):
             cause = "" if offline is None else offline.cause
             epoch = self._lifecycle.broker_epoch
             message = AlterReplicaState(self._broker, epoch, partition, offline is not None, cause)
-            ctx.send(address(active, "controller"), message)
+            self._controllers.tell_active(message, ctx)
 
     def forget(self, partition: Partition) -> None:
         """This broker has no replica of the partition any more. Its files are removed at the next start."""

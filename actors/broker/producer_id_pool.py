@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import deque
 
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Timer, address
+from ..kernel import Address, Context, Timer
 from ..messages.brokers import ProducerIdsReserved, ReserveProducerIds
 from ..messages.produce import GiveProducerId, ProducerIdGiven
+from ..metadata.controller_channel import ControllerChannel
 
 MAX_WAITING = 1000
 """How many producers may wait for a block. Further ones get LEADER_NOT_AVAILABLE and ask again."""
@@ -22,7 +23,7 @@ class ProducerIdTimer(Timer, frozen=True):
 class ProducerIdPool:
     """The ids of one block, and the producers that wait for the next one."""
 
-    def __init__(self, broker: int, controllers: dict[int, str]) -> None:
+    def __init__(self, broker: int, controllers: ControllerChannel) -> None:
         self._broker = broker
         self._controllers = controllers
         self._next = 0
@@ -30,9 +31,8 @@ class ProducerIdPool:
         self._waiting: deque[tuple[Address, int]] = deque()
         self._request = 0
         self._request_in_flight = False
-        self._controller_index = 0
 
-    def give(self, sender: Address, request: GiveProducerId, active: int, broker_epoch: int, ctx: Context) -> None:
+    def give(self, sender: Address, request: GiveProducerId, broker_epoch: int, ctx: Context) -> None:
         """Answer with the next id, at once or when a new block has arrived."""
         if self._next < self._end:
             self._answer(sender, request.id, ctx)
@@ -41,7 +41,7 @@ class ProducerIdPool:
         else:
             self._waiting.append((sender, request.id))
             if not self._request_in_flight:
-                self._ask(active, broker_epoch, ctx)
+                self._ask(broker_epoch, ctx)
 
     def reserved(self, answer: ProducerIdsReserved, ctx: Context) -> None:
         """Take a new block, and answer the waiting producers. A late block is also valid, since no id is reserved
@@ -55,21 +55,17 @@ class ProducerIdPool:
         while self._waiting and self._next < self._end:
             self._answer(*self._waiting.popleft(), ctx)
 
-    def on_timer(self, active: int, broker_epoch: int, ctx: Context) -> None:
+    def on_timer(self, broker_epoch: int, ctx: Context) -> None:
         """Ask again if producers are still waiting."""
         self._request_in_flight = False
         if self._waiting:
-            self._ask(active, broker_epoch, ctx)
+            self._ask(broker_epoch, ctx)
 
-    def _ask(self, active: int, broker_epoch: int, ctx: Context) -> None:
-        order = sorted(self._controllers)
-        if active not in self._controllers:
-            active = order[self._controller_index % len(order)]
-            self._controller_index += 1
+    def _ask(self, broker_epoch: int, ctx: Context) -> None:
         self._request_in_flight = True
         self._request += 1
         message = ReserveProducerIds(self._request, self._broker, broker_epoch)
-        ctx.send(address(self._controllers[active], "controller"), message)
+        self._controllers.ask(message, ctx)
         ctx.set_timer(ProducerIdTimer(), RETRY_MS)
 
     def _answer(self, sender: Address, request: int, ctx: Context) -> None:

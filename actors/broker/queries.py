@@ -24,6 +24,7 @@ from ..messages.admin import (
 from ..messages.describe_cluster import Describe, Described
 from ..messages.envelope import Partition
 from ..messages.leadership import FetchLeadership, Leadership
+from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..metadata.service import describe, leadership
 from ..replication.replica import Replica
@@ -33,13 +34,13 @@ Query = FetchLeadership | Describe | DescribeConfigs | ListReassignments | Descr
 
 
 class BrokerQueries:
-    """Answers the requests to one broker. `controllers` maps ids to endpoints."""
+    """Answers the requests to one broker."""
 
     def __init__(
         self,
         me: int,
         cluster_id: str,
-        controllers: Mapping[int, str],
+        controllers: ControllerChannel,
         broadcasts: Sequence[str],
         metadata: MetadataFollower,
         replicas: Mapping[Partition, Replica],
@@ -66,7 +67,7 @@ class BrokerQueries:
         image = self._metadata.image
         match query:
             case FetchLeadership():
-                return leadership(image, query, self._cluster_id, self._controllers, self._broadcasts)
+                return leadership(image, query, self._cluster_id, self._controllers.endpoints, self._broadcasts)
             case Describe():
                 return describe(image, query, self._cluster_id)
             case DescribeConfigs() | ListReassignments():

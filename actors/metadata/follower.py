@@ -22,15 +22,14 @@ applied stops the node (R12), as at the controllers.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Payload, Timer, address, node_of
+from ..kernel import Context, Payload, Timer
 from ..messages.envelope import Partition
 from ..messages.metadata import SILENCE_MS, FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate
 from .broker_configs import ALL_BROKERS
 from .codec import decode_batches
+from .controller_channel import ControllerChannel
 from .image import MetadataImage
 from .records import (
     BrokersConfigured,
@@ -62,18 +61,17 @@ class MetadataSilence(Timer, frozen=True):
 
 
 class MetadataFollower:
-    """Keeps a metadata image up to date. `controllers` maps ids to node endpoints. `image` comes from a local snapshot,
-    or is empty.
-    """
+    """Keeps a metadata image up to date. `image` comes from a local snapshot, or is empty."""
 
-    def __init__(self, cluster_id: str, controllers: Mapping[int, str], image: MetadataImage | None = None) -> None:
-        assert controllers, "at least one controller"
+    def __init__(self, cluster_id: str, controllers: ControllerChannel, image: MetadataImage | None = None) -> None:
         self.cluster_id = cluster_id
-        self.controllers = {controller: controllers[controller] for controller in sorted(controllers)}
+        self.controllers = controllers
         self.image = MetadataImage() if image is None else image
         self.known_end = 0  # the highest committed end that any controller has reported
         self.epoch = -1  # the highest controller epoch in any message
-        self.active = -1  # the controller to ask first; -1: not known
+        # The controller to ask first; -1: not known. Any controller can answer, so a failed request resets only this
+        # choice, and not the channel's.
+        self.active = -1
         self.answered = False  # whether any controller has ever answered
         self._early_updates: dict[
             int, MetadataUpdate
@@ -81,7 +79,6 @@ class MetadataFollower:
         self._request: FetchMetadata | None = None  # the unanswered request
         self._request_endpoint = ""  # the node to which it was sent
         self._request_scheduled = False  # a request will be sent within 50 ms
-        self._controller_index = 0
         self._next_id = 0
         self._pieces = SnapshotPieces()  # of a snapshot that is not complete yet
         self._changed: dict[Partition, None] | None = None  # None: all partitions
@@ -115,7 +112,7 @@ class MetadataFollower:
 
     def on_peer_gone(self, node: str, ctx: Context) -> None:
         """A node has failed: if a request to it is outstanding, ask another controller."""
-        if self.controllers.get(self.active) == node:
+        if self.controllers.endpoints.get(self.active) == node:
             self.active = -1
         if self._request is not None and self._request_endpoint == node:
             self._ask(ctx)
@@ -202,17 +199,11 @@ class MetadataFollower:
         self._next_id += 1
         pieces = self._pieces
         self._request = FetchMetadata(self._next_id, self.cluster_id, self.image.end, pieces.end, pieces.position)
-        to = self._target()
-        self._request_endpoint = node_of(to)
-        ctx.send(to, self._request)
+        controllers = self.controllers
+        to = self.active if self.active in controllers else controllers.next_in_turn(FetchMetadata, start=1)
+        self._request_endpoint = controllers.endpoints[to]
+        controllers.send(to, self._request, ctx)
         ctx.set_timer(MetadataFetchLost(), RETRY_MS + ctx.lateness.slack_ms // 2 + ctx.random.randint(0, JITTER_MS))
-
-    def _target(self) -> Address:
-        if self.active in self.controllers:
-            return address(self.controllers[self.active], "controller")
-        self._controller_index += 1
-        endpoints = list(self.controllers.values())
-        return address(endpoints[self._controller_index % len(endpoints)], "controller")
 
     def _settle(self, ctx: Context) -> None:
         """The outstanding request was answered: cancel its timeout."""

@@ -7,9 +7,10 @@ proposal that equals the present ISR.
 
 from __future__ import annotations
 
-from ..kernel import Context, Timer, address
+from ..kernel import Context, Timer
 from ..messages.brokers import AlterPartition, IsrChange
 from ..messages.envelope import Partition
+from ..metadata.controller_channel import ControllerChannel
 
 AT_ONCE = 500
 """The most proposals in one request. The controller decides and commits them together, in about 30 us each."""
@@ -22,7 +23,7 @@ class ProposalTimer(Timer, frozen=True):
 class IsrProposals:
     """The proposals for all partitions, with one outstanding request at a time."""
 
-    def __init__(self, broker: int, controllers: dict[int, str], retry_ms: int = 300) -> None:
+    def __init__(self, broker: int, controllers: ControllerChannel, retry_ms: int = 300) -> None:
         self.broker = broker
         self.controllers = controllers
         self.retry_ms = retry_ms
@@ -30,7 +31,6 @@ class IsrProposals:
         self._request_id: int | None = None  # the id of the outstanding request
         self._in_flight: dict[Partition, IsrChange] = {}  # its proposals
         self._next = 0
-        self._controller_index = 0
 
     def propose(self, change: IsrChange) -> None:
         """Add a proposal. `poll` sends it."""
@@ -42,16 +42,16 @@ class IsrProposals:
         """
         self.waiting.pop(partition, None)
 
-    def poll(self, active: int, broker_epoch: int, ctx: Context) -> None:
+    def poll(self, broker_epoch: int, ctx: Context) -> None:
         """Send the waiting proposals if no request is outstanding."""
         if self._request_id is None and self.waiting:
-            self._send(active, broker_epoch, ctx)
+            self._send(broker_epoch, ctx)
 
-    def on_timer(self, active: int, broker_epoch: int, ctx: Context) -> None:
+    def on_timer(self, broker_epoch: int, ctx: Context) -> None:
         """Send again."""
         self._request_id = None
         if self.waiting:
-            self._send(active, broker_epoch, ctx)
+            self._send(broker_epoch, ctx)
 
     def answered(self, request: int, ctx: Context) -> dict[Partition, IsrChange]:
         """Return the proposals of the answered request, or nothing if it is not the outstanding one. Newer proposals
@@ -68,14 +68,10 @@ class IsrProposals:
         if self.waiting.get(change.partition) is change:
             del self.waiting[change.partition]
 
-    def _send(self, active: int, broker_epoch: int, ctx: Context) -> None:
-        order = sorted(self.controllers)
-        if active not in self.controllers:
-            active = order[self._controller_index % len(order)]
-            self._controller_index += 1
+    def _send(self, broker_epoch: int, ctx: Context) -> None:
         self._next += 1
         self._request_id = self._next
         self._in_flight = {partition: self.waiting[partition] for partition in sorted(self.waiting)[:AT_ONCE]}
         message = AlterPartition(self._request_id, self.broker, broker_epoch, list(self._in_flight.values()))
-        ctx.send(address(self.controllers[active], "controller"), message)
+        self.controllers.ask(message, ctx)
         ctx.set_timer(ProposalTimer(), self.retry_ms + ctx.lateness.slack_ms // 2)

@@ -22,6 +22,7 @@ from barnabas.actors.messages.brokers import (
     ReserveProducerIds,
 )
 from barnabas.actors.messages.metadata import TOPIC_METADATA, MetadataRange, MetadataSnapshot, MetadataUpdate
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
@@ -50,7 +51,7 @@ class Appearances(Actor):
     def __init__(self, number: int, controllers: dict[int, str]) -> None:
         self.number = number
         self.controllers = controllers
-        self.metadata = MetadataFollower("cluster", controllers)
+        self.metadata = MetadataFollower("cluster", ControllerChannel(controllers))
         self.epoch = -1
         self.sequence = 0
         self.quiet = False  # whether random requests stop, because the cluster recovers

@@ -6,6 +6,7 @@ from barnabas.actors.broker.lifecycle import LOGS_PER_MS, BrokerLifecycle, Heart
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.brokers import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
 from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from support.recording import Recording
 
 CONTROLLERS = {1: "c1", 2: "c2", 3: "c3"}
@@ -16,7 +17,9 @@ class Life:
 
     def __init__(self) -> None:
         self.ctx = Recording("b7/broker")
-        self.member = BrokerLifecycle(7, "cluster", "directory", "rack", CONTROLLERS, heartbeat_ms=250, lease_ms=2700)
+        self.member = BrokerLifecycle(
+            7, "cluster", "directory", "rack", ControllerChannel(CONTROLLERS), heartbeat_ms=250, lease_ms=2700
+        )
 
     def register(self, *, nameless: bool = False) -> Life:
         self.member.register([], [RecoveredReplica(Partition("orders", 0), 3, True)] * nameless, True, -1, self.ctx)

@@ -18,6 +18,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.broker import CompactionFailed, LogBegunAnew, LogCompacted, LogDamaged, LogQuarantined
 from barnabas.actors.kernel import JobDone, JobId, Millis, Payload
 from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import PartitionCreated, TopicCreated
@@ -364,7 +365,11 @@ def test_the_cleaner_rests_only_if_clients_were_served_since_its_last_slice() ->
     replica.lead(1, state(isr=(1,)), Millis(0))
     replica.hw = log.end
     cleaner = Cleaner(
-        1, {P0: replica}, MetadataFollower("cluster", {1: "c1"}, image), lambda touched: None, lambda *failed: None
+        1,
+        {P0: replica},
+        MetadataFollower("cluster", ControllerChannel({1: "c1"}), image),
+        lambda touched: None,
+        lambda *failed: None,
     )
 
     def rest_after_a_slice(served: bool) -> int:

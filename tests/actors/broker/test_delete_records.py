@@ -21,6 +21,7 @@ from barnabas.actors.kernel import Context, Incarnation, Millis
 from barnabas.actors.messages.consume import LATEST
 from barnabas.actors.messages.delete_records import DeletedPartition, DeletePartition, DeleteRecords, RecordsDeleted
 from barnabas.actors.messages.replication import FetchPartition
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (
@@ -53,7 +54,7 @@ class Bench(Serving):
         self.image.apply([TopicCreated(ORDERS, "orders", configs or {}), created], 6)
         self.moves: list[int] = []
         self.deletion = RecordDeletion(
-            1, self, MetadataFollower("cluster", {1: "c1"}, self.image), self.moved, self.on_failure
+            1, self, MetadataFollower("cluster", ControllerChannel({1: "c1"}), self.image), self.moved, self.on_failure
         )
 
     def moved(self, replica: Replica, ctx: Context) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from barnabas.actors.broker.producer_expiration import ProducerExpiration
 from barnabas.actors.kernel import Millis
 from barnabas.actors.metadata.broker_configs import ALL_BROKERS, PRODUCER_EXPIRATION
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from support.logs import P0, batch
@@ -14,7 +15,9 @@ from support.serving import Serving
 def test_producers_are_forgotten_after_the_time_that_is_configured_now() -> None:
     serving, image = Serving(), MetadataImage()
     log, ctx = serving.replica.log, serving.ctx
-    expiration = ProducerExpiration(1, {P0: serving.replica}, MetadataFollower("cluster", {1: "c1"}, image))
+    expiration = ProducerExpiration(
+        1, {P0: serving.replica}, MetadataFollower("cluster", ControllerChannel({1: "c1"}), image)
+    )
 
     def known_after(ms: int) -> bool:
         ctx._now = Millis(ctx.now + ms)

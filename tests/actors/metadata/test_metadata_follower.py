@@ -16,6 +16,7 @@ from barnabas.actors.kernel import Actor, Address, Incarnation, Message, Payload
 from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate
 from barnabas.actors.metadata.codec import decode_batches, encode_records
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.metadata.follower import MAX_EARLY, MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import (
@@ -100,14 +101,14 @@ class Owner(Actor):
 
 
 def following(log: Log) -> Owner:
-    owner = Owner(MetadataFollower("cluster", {1: "c1", 2: "c2", 3: "c3"}), Recording())
+    owner = Owner(MetadataFollower("cluster", ControllerChannel({1: "c1", 2: "c2", 3: "c3"})), Recording())
     owner.answer(log)
     assert owner.follower.caught_up
     return owner
 
 
 def test_a_follower_is_not_caught_up_before_a_controller_has_answered() -> None:
-    owner = Owner(MetadataFollower("cluster", {1: "c1"}), Recording())
+    owner = Owner(MetadataFollower("cluster", ControllerChannel({1: "c1"})), Recording())
     assert not owner.follower.caught_up
 
 
@@ -233,7 +234,7 @@ def test_what_is_kept_is_bounded() -> None:
 
 
 def test_an_unanswered_question_goes_to_the_next_controller() -> None:
-    owner = Owner(MetadataFollower("cluster", {1: "c1", 2: "c2", 3: "c3"}), Recording())
+    owner = Owner(MetadataFollower("cluster", ControllerChannel({1: "c1", 2: "c2", 3: "c3"})), Recording())
     for _ in range(5):
         owner.ctx.sleep(300, owner)
     targets = {to for to, _ in owner.ctx.sent}
@@ -254,7 +255,7 @@ def test_a_follower_below_the_start_of_the_log_loads_a_snapshot_in_pieces(monkey
     for _ in range(20):
         log.more()
     log.raft.log_start = log.image.end
-    owner = Owner(MetadataFollower("cluster", {1: "c1"}), Recording())
+    owner = Owner(MetadataFollower("cluster", ControllerChannel({1: "c1"})), Recording())
     owner.follower.image.static_configs = {"producer.id.expiration.ms": "5000"}
     [request] = owner.asked()
     owner.hear(log.source.answer(request))
@@ -281,7 +282,7 @@ def test_the_owner_is_told_which_partitions_changed() -> None:
 def test_whatever_is_lost_doubled_or_late_the_image_converges(seed: int, loss: int) -> None:
     random = Random(seed)
     log = Log()
-    owner = Owner(MetadataFollower("cluster", {1: "c1", 2: "c2"}), Recording(seed=seed))
+    owner = Owner(MetadataFollower("cluster", ControllerChannel({1: "c1", 2: "c2"})), Recording(seed=seed))
     flying: list[Message] = []
 
     def step(lossy: bool) -> None:

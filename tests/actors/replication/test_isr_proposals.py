@@ -7,6 +7,7 @@ from __future__ import annotations
 from barnabas.actors.kernel import Address
 from barnabas.actors.messages.brokers import AlterPartition, IsrChange
 from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.replication.isr_proposals import AT_ONCE, IsrProposals, ProposalTimer
 from support.logs import P0
 from support.recording import Recording
@@ -21,14 +22,16 @@ def change(partition: Partition = P0, epoch: int = 0) -> IsrChange:
 class Desk:
     def __init__(self) -> None:
         self.ctx = Recording("b1/broker")
-        self.proposals = IsrProposals(1, {1: "c1", 2: "c2"})
+        self.proposals = IsrProposals(1, ControllerChannel({1: "c1", 2: "c2"}))
 
     def poll(self, active: int = 1) -> list[tuple[Address, AlterPartition]]:
-        self.proposals.poll(active, 11, self.ctx)
+        self.proposals.controllers.active = active
+        self.proposals.poll(11, self.ctx)
         return self.taken()
 
     def retry(self, active: int = 1) -> list[tuple[Address, AlterPartition]]:
-        self.proposals.on_timer(active, 11, self.ctx)
+        self.proposals.controllers.active = active
+        self.proposals.on_timer(11, self.ctx)
         return self.taken()
 
     def taken(self) -> list[tuple[Address, AlterPartition]]:
