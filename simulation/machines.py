@@ -13,7 +13,8 @@ from ..actors.kernel import Actor
 from ..actors.messages.metadata import TOPIC_METADATA
 from ..actors.metadata.broker_configs import RETENTION_CHECK
 from ..actors.node import Node
-from ..actors.quorum.raft import Raft, RaftConfig, Voter
+from ..actors.quorum.raft import Raft, RaftConfig
+from ..actors.quorum.voters import Voter, VoterSet
 from ..storage.disk.memory import MemoryDisk
 from ..storage.log.settings import LogSettings
 from ..transport.kafka.gateway import GATEWAY, ForwardingCallbacks
@@ -90,12 +91,13 @@ class Machines:
             voters = {voter: Voter(name, self._directory(name)) for voter, name in self.controllers.items()}
             settings = LogSettings(segment_bytes=self.shape.segment_bytes)
             timeout = self.shape.quorum_fetch_timeout_ms
-            raft = Raft(RaftConfig(number, CLUSTER, directory, voters, settings=settings, fetch_timeout_ms=timeout))
+            raft = Raft(
+                RaftConfig(number, CLUSTER, directory, VoterSet(voters), settings=settings, fetch_timeout_ms=timeout)
+            )
             broadcasts = dict(self.controllers)
             config = ControllerConfig(
                 number,
                 CLUSTER,
-                self.controllers,
                 broadcasts,
                 snapshot_records=SNAPSHOT_RECORDS,
                 default_replication=self.shape.replication,

@@ -96,13 +96,13 @@ class Controller(Actor):
         self.image = MetadataImage()
         self.active_epoch: int | None = None  # the epoch in which this controller is active; None while it is not
         self.sessions = BrokerSessions(config.session_ms, config.heartbeat_ms)
-        self.level_changes = LevelChanges(config.id, config.voters, self.sessions)
+        self.level_changes = LevelChanges(config.id, raft.voters, self.sessions)
         self.write_queue = WriteQueue(raft, level=lambda: self.image.level)
         self.metadata_source = MetadataSource(config.cluster_id, self.image, raft)
         self.registrations: Registrations | None = None  # None unless active
         self.publisher: Publisher | None = None  # None unless active
         self.periodic_tasks: PeriodicTasks | None = None  # None unless active
-        self._snapshots = Snapshots(config.snapshot_records, config.cluster_id, config.voters, raft)
+        self._snapshots = Snapshots(config.snapshot_records, config.cluster_id, raft)
         # By broker: its epoch and the id of its newest AlterPartition request; kept in all epochs.
         self._proposals: dict[int, tuple[int, int]] = {}
         # By node: failed connections that were reported while this controller was not active.
@@ -149,7 +149,7 @@ class Controller(Actor):
                 self._snapshots.on_answer(sender, message, ctx)
             case FetchLeadership():
                 broadcasts = [self.config.broadcasts[controller] for controller in sorted(self.config.broadcasts)]
-                voters = self.config.voters
+                voters = self.raft.voters.endpoints
                 ctx.send(sender, leadership(self.image, message, self.config.cluster_id, voters, broadcasts))
             case Describe():
                 ctx.send(sender, describe(self.image, message, self.config.cluster_id))

@@ -7,14 +7,13 @@ that it does not know. And a node that is down may return with any release.
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from ..errors import ErrorCode
 from ..kernel import Context, Incarnation, Millis
 from ..messages.admin import RaiseLevel
 from ..messages.brokers import BrokerHeartbeat
 from ..metadata.image import MetadataImage
 from ..metadata.records import LevelRaised, MetadataRecord
+from ..quorum.voters import VoterSet
 from .admin_requests import AdminRequestRefused, AdminResult
 from .broker_sessions import BrokerSessions
 from .write_queue import ControllerResult
@@ -23,8 +22,8 @@ from .write_queue import ControllerResult
 class LevelChanges:
     """The highest levels of the other nodes as one controller has heard them, and its decisions about the level."""
 
-    def __init__(self, me: int, voters: Collection[int], sessions: BrokerSessions) -> None:
-        self._other_voters = sorted(voter for voter in voters if voter != me)
+    def __init__(self, me: int, voters: VoterSet, sessions: BrokerSessions) -> None:
+        self._other_voters = voters.without(me)
         self._sessions = sessions
         self._voters: dict[int, tuple[Millis, int]] = {}  # the time of the last fetch, and the level
         self._brokers: dict[int, tuple[Incarnation, int]] = {}  # the process of the last heartbeat, and the level

@@ -6,13 +6,10 @@ import msgspec
 
 
 class ControllerConfig(msgspec.Struct, frozen=True):
-    """The configuration of a controller. `voters` has the node endpoint of each controller, `broadcasts` the endpoint
-    of its PUB socket.
-    """
+    """The configuration of a controller. `broadcasts` has the endpoint of each controller's PUB socket."""
 
     id: int
     cluster_id: str
-    voters: dict[int, str]
     broadcasts: dict[int, str]
     session_ms: int = 3000
     heartbeat_ms: int = 250

@@ -31,6 +31,7 @@ from ..metadata.image import MetadataImage, load_latest
 from ..metadata.snapshot import BadSnapshot, bases, decode_snapshot, path_of, write_snapshot
 from ..metadata.snapshot_pieces import SnapshotPieces
 from ..quorum.log import LogBase
+from ..quorum.voters import VoterSet
 
 AGAIN_MS = 250
 
@@ -43,6 +44,7 @@ class Trimmable(Protocol):
     """The part of Raft that this module uses."""
 
     leader: int
+    voters: VoterSet
 
     @property
     def wants_snapshot(self) -> bool: ...
@@ -57,14 +59,11 @@ class Trimmable(Protocol):
 
 
 class Snapshots:
-    """The snapshots of one controller: it writes one after every `records` records. `voters` has the endpoint of each
-    controller.
-    """
+    """The snapshots of one controller: it writes one after every `records` records."""
 
-    def __init__(self, records: int, cluster_id: str, voters: dict[int, str], raft: Trimmable) -> None:
+    def __init__(self, records: int, cluster_id: str, raft: Trimmable) -> None:
         self.records = records
         self._cluster_id = cluster_id
-        self._voters = voters
         self._raft = raft
         self._end = 0  # the end offset of the last snapshot, written or tried
         self._writing: tuple[Generation, LogBase] | None = None  # written, but not durable yet
@@ -151,7 +150,7 @@ class Snapshots:
     # --- Snapshots from the leader
 
     def _ask(self, ctx: Context) -> None:
-        endpoint = self._voters.get(self._raft.leader)
+        endpoint = self._raft.voters.endpoints.get(self._raft.leader)
         ctx.set_timer(SnapshotTimer(), AGAIN_MS)
         if endpoint is None:
             return

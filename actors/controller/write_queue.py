@@ -33,6 +33,7 @@ from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from ..metadata.codec import encode_records
 from ..metadata.records import LevelRaised, MetadataRecord
 from ..quorum.log import LogBase
+from ..quorum.voters import VoterSet
 
 MAX_QUEUE = 10_000  # each decision needs a flush, so further ones would time out in the queue
 
@@ -44,6 +45,7 @@ class Quorum(Protocol):
     leader: int
     epoch_start: int
     hw: int
+    voters: VoterSet
 
     @property
     def leading(self) -> bool: ...

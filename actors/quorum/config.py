@@ -8,15 +8,9 @@ import msgspec
 
 from ...storage.log.settings import LogSettings
 from ..kernel import PeriodicTimer, Timer, idle_interval_ms
+from .voters import VoterSet
 
 Role = Literal["recovering", "unattached", "following", "prospective", "candidate", "leading"]
-
-
-class Voter(msgspec.Struct, frozen=True):
-    """A member of the quorum: its endpoint, and the id of the data directory that may vote (KIP-853)."""
-
-    endpoint: str
-    directory_id: str
 
 
 class RaftConfig(msgspec.Struct, frozen=True):
@@ -25,7 +19,7 @@ class RaftConfig(msgspec.Struct, frozen=True):
     id: int
     cluster_id: str
     directory_id: str
-    voters: dict[int, Voter]
+    voters: VoterSet
     election_min_ms: int = 300
     election_max_ms: int = 600
     fetch_wait_ms: int = 250

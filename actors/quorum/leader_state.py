@@ -20,7 +20,7 @@ from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, Payload
 from ..messages.envelope import METADATA
 from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition, SyncedPartition
-from ..replication.leader_role import Divergence, LeaderRole, majority
+from ..replication.leader_role import Divergence, LeaderRole
 from .config import ParkedTimer, RaftConfig
 from .log import LogBase
 
@@ -55,18 +55,18 @@ class LeaderState:
 
     def high_watermark(self, present: int) -> int:
         """Return the high watermark that follows from the voters' progress; never lower than `present`."""
-        end = majority([self.durable(voter) for voter in self.config.voters])
+        end = self.config.voters.reached_by_majority(self.durable)
         return max(present, end) if end > self.start else present
 
     def silent(self, now: Millis, limit_ms: int) -> list[int]:
         """Return the voters that have not fetched for `limit_ms`; empty if a majority still fetches."""
-        others = [voter for voter in sorted(self.config.voters) if voter != self.config.id]
+        others = self.config.voters.without(self.config.id)
         silent = [v for v in others if v not in self._delayed and now - self._heard_at(v) > limit_ms]
-        return silent if len(silent) * 2 >= len(self.config.voters) else []
+        return [] if self.config.voters.is_majority(self.config.voters.keys() - silent) else silent
 
     def unaware(self, now: Millis) -> list[int]:
         """Return the voters to which the leader must announce this epoch (again)."""
-        others = [voter for voter in sorted(self.config.voters) if voter != self.config.id]
+        others = self.config.voters.without(self.config.id)
         absent = [voter for voter in others if voter not in self._delayed]
         return [
             v for v in absent if v not in self._last_fetch_at or now - self._heard_at(v) > self.config.election_min_ms

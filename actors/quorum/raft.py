@@ -45,7 +45,6 @@ from ..replication.follower_role import FollowerRole
 from . import state as quorum_state
 from .config import CheckpointTimer, ElectionTimer, FetchTimer, LeaderTimer, ParkedTimer, Role
 from .config import RaftConfig as RaftConfig
-from .config import Voter as Voter
 from .election_timeout import ElectionTimeout
 from .leader_state import LeaderState, reply_to_fetch
 from .log import DIRECTORY as DIRECTORY
@@ -335,7 +334,7 @@ class Raft:
         if len(self.voters) == 1 and self.role != "candidate":  # a candidate must wait until its own vote is durable
             delay = 0
         elif soon:
-            others = sorted(voter for voter in self.voters if voter != self.leader)
+            others = self.voters.without(self.leader)
             delay = self._election_timeout.pre_vote_delay(others.index(self.id), ctx.random)
         ctx.set_timer(ElectionTimer(), delay)
 
@@ -439,7 +438,7 @@ class Raft:
             self._count_votes(ctx)
 
     def _count_votes(self, ctx: Context) -> None:
-        if len(self._granted) * 2 <= len(self.voters):
+        if not self.voters.is_majority(self._granted):
             return
         if self.role == "prospective":
             self._become_candidate(ctx)

@@ -16,8 +16,6 @@ watermark: all in-sync replicas, or a majority of the voters.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 import msgspec
 
 from ...storage.log.log import Log
@@ -171,9 +169,3 @@ class LeaderRole:
         if position >= progress.goal_end:
             progress.caught_up_at = max(progress.caught_up_at, progress.goal_at)
             progress.goal_end, progress.goal_at = end, now
-
-
-def majority(ends: Iterable[int]) -> int:
-    """Return the highest offset that more than half of the voters have reached. `ends` has one entry per voter."""
-    ordered = sorted(ends, reverse=True)
-    return ordered[len(ordered) // 2]

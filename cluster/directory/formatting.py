@@ -20,6 +20,7 @@ from pathlib import Path
 import msgspec
 
 from ...actors.broker import boot_count
+from ...actors.quorum.voters import is_majority
 from ...storage.checkpoint import (
     IDENTITY,
     DirectoryIdentity,
@@ -114,7 +115,7 @@ def _usable(
             refusals.append(refusal)
         else:
             found[node.id] = identity
-    if len(found.keys() & set(voters)) * 2 > len(voters) and any(node.id in found for node in config.brokers):
+    if is_majority(found, voters) and any(node.id in found for node in config.brokers):
         return found
     if isinstance(refusals[0], LostDirectory):
         raise ClusterRefused(f"{refusals[0]} Without it, only a new cluster in another data directory can start.")

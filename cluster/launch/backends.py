@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal, Protocol
 
+from ...actors.quorum.voters import is_majority
 from ...client.errors import BarnabasError
 from ..config.settings import ClusterConfig
 from ..directory.layout import ClusterRefused, FormattedCluster
@@ -28,7 +29,7 @@ from ..faults.links.control import LinkControl
 from ..faults.links.cuts import Cuts
 from .remote_launcher import RemoteLauncher
 from .startup import Launching, start
-from .supervisor import enough, start_links, stop_nodes
+from .supervisor import start_links, stop_nodes
 
 Isolation = Literal["process", "thread"]
 
@@ -199,7 +200,7 @@ class ThreadBackend:
     def stop(self, patience: float) -> None:
         voters = [node.id for node in self._formatted.config.controllers]
         self._embedded.end(self._formatted.config.client_ids, patience)
-        self._embedded.end(self.alive(), patience, lambda left: enough(left, voters))
+        self._embedded.end(self.alive(), patience, lambda left: is_majority(left, voters))
 
     def close(self) -> None:
         self._embedded.kill_all()

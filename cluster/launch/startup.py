@@ -19,6 +19,7 @@ from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
+from ...actors.quorum.voters import is_majority
 from ..directory.formatting import never_used
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken
 from ..node.reports import NodeReport
@@ -112,8 +113,8 @@ class _Startup:
         if self._all_nodes and self._first:
             raise ClusterRefused(self._failed[node])
         voters = {voter.id for voter in self._formatted.config.controllers}
-        left = len(voters - self._failed.keys())
-        if not self._all_nodes or (left * 2 > len(voters) and self._brokers - self._failed.keys()):
+        left = voters - self._failed.keys()
+        if not self._all_nodes or (is_majority(left, voters) and self._brokers - self._failed.keys()):
             return
         sentences = [self._failed[failed] for failed in sorted(self._failed)]
         if len(sentences) < len(self._started):

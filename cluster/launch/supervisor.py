@@ -15,6 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
+from ...actors.quorum.voters import is_majority
 from ...storage.disk.reserved_space import release_for_start
 from ..config.link_ports import LINKS
 from ..config.settings import ClusterConfig
@@ -137,12 +138,7 @@ def stop_nodes(
 def can_elect(formatted: FormattedCluster | None) -> Callable[[Sequence[NodeProcess]], bool]:
     """Return a function that says whether the remaining nodes can elect a controller, and with it partition leaders."""
     voters = [] if formatted is None else [node.id for node in formatted.config.controllers]
-    return lambda left: enough([process.node for process in left], voters)
-
-
-def enough(left: Collection[int], voters: Collection[int]) -> bool:
-    """Whether the nodes in `left` include a majority of the voters."""
-    return len(set(voters) & set(left)) * 2 > len(voters)
+    return lambda left: is_majority([process.node for process in left], voters)
 
 
 def pids(processes: Collection[NodeProcess]) -> str:

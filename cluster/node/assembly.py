@@ -23,7 +23,8 @@ from ...actors.groups.settings import GroupCoordinatorSettings
 from ...actors.kernel import Actor, Incarnation
 from ...actors.metadata.broker_configs import DEFINITIONS as BROKER_CONFIGS
 from ...actors.node import Node
-from ...actors.quorum.raft import Raft, RaftConfig, Voter
+from ...actors.quorum.raft import Raft, RaftConfig
+from ...actors.quorum.voters import Voter, VoterSet
 from ...actors.time_keeper import TimeKeeper
 from ...storage.disk.interface import Disk
 from ...transport.kafka.gateway import GATEWAY, ForwardingCallbacks
@@ -150,7 +151,9 @@ def raft_config(formatted: FormattedCluster, node: NodeConfig) -> RaftConfig:
         id=node.id,
         cluster_id=formatted.cluster_id,
         directory_id=formatted.directories[node.id],
-        voters={voter.id: Voter(voter.address, formatted.directories[voter.id]) for voter in config.controllers},
+        voters=VoterSet(
+            {voter.id: Voter(voter.address, formatted.directories[voter.id]) for voter in config.controllers}
+        ),
         election_min_ms=config.timing.election_timeout_min_ms,
         fetch_timeout_ms=config.timing.quorum_fetch_timeout_ms,
         pre_vote_at_start=is_copy(formatted),
@@ -164,7 +167,6 @@ def controller_config(formatted: FormattedCluster, node: NodeConfig) -> Controll
     return ControllerConfig(
         id=node.id,
         cluster_id=formatted.cluster_id,
-        voters={voter.id: voter.address for voter in config.controllers},
         broadcasts={voter.id: voter.broadcast for voter in config.controllers},
         session_ms=config.timing.broker_session_ms,
         heartbeat_ms=config.timing.broadcast_heartbeat_ms,

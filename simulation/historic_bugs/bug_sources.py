@@ -54,7 +54,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "no-check-quorum": (
         Change(
             "actors.quorum.leader_state",
-            "return silent if len(silent) * 2 >= len(self.config.voters) else []",
+            "return [] if self.config.voters.is_majority(self.config.voters.keys() - silent) else silent",
             "return []",
         ),
     ),

@@ -25,7 +25,8 @@ from barnabas.actors.messages.metadata import TOPIC_METADATA, MetadataRange, Met
 from barnabas.actors.metadata.controller_channel import ControllerChannel
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
-from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
+from barnabas.actors.quorum.raft import Raft, RaftConfig
+from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.simulation.invariants.metadata import MetadataChecker
 from barnabas.simulation.invariants.quorum import QuorumChecker
 from barnabas.simulation.nemesis import Nemesis
@@ -157,11 +158,10 @@ class ControllerWorld:
         number = int(boot.name[1:])
         voters = {n: Voter(name, f"dir-{name}") for n, name in self.names.items()}
         settings = LogSettings(segment_bytes=self.swarm.shape.segment_bytes)
-        raft = Raft(RaftConfig(number, "cluster", f"dir-{boot.name}", voters, settings=settings))
+        raft = Raft(RaftConfig(number, "cluster", f"dir-{boot.name}", VoterSet(voters), settings=settings))
         config = ControllerConfig(
             number,
             "cluster",
-            self.names,
             self.names,
             snapshot_records=50,
             default_replication=3,

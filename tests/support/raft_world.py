@@ -10,7 +10,8 @@ from __future__ import annotations
 import msgspec
 
 from barnabas.actors.kernel import Actor, Address, Context, JobDone, Message, Timer
-from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
+from barnabas.actors.quorum.raft import Raft, RaftConfig
+from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.simulation.invariants.quorum import QuorumChecker
 from barnabas.simulation.nemesis import Nemesis
 from barnabas.simulation.network import HostileNetwork
@@ -88,7 +89,7 @@ class RaftWorld:
         members = {number: Voter(name, f"dir-{name}") for number, name in enumerate(self.names, 1)}
         settings = LogSettings(segment_bytes=self.swarm.shape.segment_bytes)
         for number, name in enumerate(self.names, 1):
-            config = RaftConfig(number, "cluster", f"dir-{name}", members, settings=settings, **options)
+            config = RaftConfig(number, "cluster", f"dir-{name}", VoterSet(members), settings=settings, **options)
 
             def factory(boot: Boot, config: RaftConfig = config) -> dict[str, Actor]:
                 return {"controller": VoterActor(config)}

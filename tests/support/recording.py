@@ -16,6 +16,7 @@ from barnabas.actors.levels import Levels
 from barnabas.actors.metadata.codec import encode_records
 from barnabas.actors.metadata.records import LeaderChanged
 from barnabas.actors.quorum.log import LogBase
+from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.storage.disk.interface import Disk, Generation, JobId
 from barnabas.storage.disk.jobs import Job
 from barnabas.storage.disk.memory import MemoryDisk
@@ -128,6 +129,7 @@ class OneVoter:
 
     def __init__(self, voter: int = 1, *, manual: bool = False) -> None:
         self.voter = voter
+        self.voters = VoterSet({voter: Voter(f"c{voter}", f"d{voter}")})
         self.manual = manual
         self.epoch, self.leader, self.epoch_start, self.hw = 0, -1, -1, 0
         self.leading = False

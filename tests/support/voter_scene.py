@@ -19,7 +19,8 @@ from barnabas.actors.messages.replication import (
     SyncedPartition,
 )
 from barnabas.actors.quorum.config import ElectionTimer
-from barnabas.actors.quorum.raft import Raft, RaftConfig, Voter
+from barnabas.actors.quorum.raft import Raft, RaftConfig
+from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.simulation.world import Boot, World
 from barnabas.storage.disk.interface import Generation, JobId, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
@@ -57,7 +58,7 @@ class Voter1(Actor):
         self.ctx.jobs.clear()
         self.ctx.sent.clear()
         self.ctx.held.clear()
-        self.raft = Raft(RaftConfig(1, "cluster", "d1", VOTERS))
+        self.raft = Raft(RaftConfig(1, "cluster", "d1", VoterSet(VOTERS)))
         self.raft.start(self.ctx)
         [job] = self.ctx.jobs
         self.raft.on_job(JobDone(JobId(1), job, job.run(self.ctx.disk)), self.ctx)
@@ -170,7 +171,7 @@ class Quorum:
 
     def _birth(self, boot: Boot) -> dict[str, Actor]:
         number = int(boot.name[1:])
-        return {"controller": VoterActor(RaftConfig(number, "cluster", f"d{number}", VOTERS))}
+        return {"controller": VoterActor(RaftConfig(number, "cluster", f"d{number}", VoterSet(VOTERS)))}
 
     def rafts(self) -> list[Raft]:
         nodes = [self.world.hosts[voter.endpoint].node for voter in VOTERS.values()]

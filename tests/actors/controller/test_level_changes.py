@@ -11,6 +11,7 @@ from barnabas.actors.kernel import Incarnation, node_of
 from barnabas.actors.messages.admin import AdminDone, RaiseLevel
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import LevelRaised, ProducerIdsTaken
+from barnabas.actors.quorum.voters import Voter, VoterSet
 from support.controller_scene import ASKER, Scene
 from support.recording import Recording
 
@@ -68,7 +69,8 @@ def test_a_wanted_level_is_set_without_a_request_when_all_brokers_know_it() -> N
 
 
 def test_every_voter_must_have_fetched_lately_and_know_the_level() -> None:
-    changes, image, ctx = LevelChanges(1, (1, 2, 3), BrokerSessions(3000, 250)), MetadataImage(), Recording()
+    voters = VoterSet({number: Voter(f"c{number}", f"d{number}") for number in (1, 2, 3)})
+    changes, image, ctx = LevelChanges(1, voters, BrokerSessions(3000, 250)), MetadataImage(), Recording()
     changes.on_fetch(2, 2, ctx.now)
     assert changes.obstacle(2, image, ctx).startswith("controller 3 does not answer")
     assert changes.of_new_cluster(2, ctx) == [LevelRaised(2)]

@@ -18,6 +18,7 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import LeaderChanged, ProducerIdsTaken
 from barnabas.actors.metadata.snapshot import bases, path_of
 from barnabas.actors.quorum.log import LogBase
+from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.simulation.machines import SNAPSHOT_RECORDS
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.disk.memory import MemoryDisk
@@ -146,7 +147,8 @@ class Scene:
         self.ctx = Recording()
         self.raft = OneVoter()
         self.raft.win(self.ctx)
-        self.snapshots = Snapshots(records, "cluster", {1: "c1", 2: "c2"}, self.raft)
+        self.raft.voters = VoterSet({1: Voter("c1", "d1"), 2: Voter("c2", "d2")})
+        self.snapshots = Snapshots(records, "cluster", self.raft)
         self.image, _ = self.snapshots.start(self.ctx)
         self.image.apply([LeaderChanged(1, 1, [1])], 0)
 

@@ -12,6 +12,7 @@ from barnabas.actors.messages.replication import Fetch, Fetched, FetchPartition
 from barnabas.actors.quorum.config import RaftConfig
 from barnabas.actors.quorum.leader_state import LeaderState
 from barnabas.actors.quorum.log import LogBase
+from barnabas.actors.quorum.voters import VoterSet
 from barnabas.storage.disk.interface import Generation
 from support.logs import flush, grow, new_log
 from support.recording import Recording
@@ -29,7 +30,7 @@ def test_a_log_that_ends_where_the_snapshot_does_fits_only_if_its_last_record_is
     grow(log, "cdef", 2)
     flush(log)
     log.advance_start(3)
-    term = LeaderState(RaftConfig(1, "cluster", "d1", VOTERS), log, 2, Generation(0), Millis(0))
+    term = LeaderState(RaftConfig(1, "cluster", "d1", VoterSet(VOTERS)), log, 2, Generation(0), Millis(0))
     wanted = FetchPartition(METADATA, 2, 3, last_epoch, 3, 0)
     progress = term.on_fetch(Address("c2/controller"), Fetch(1, 2, -1, "d2", 0, 0, 100, [wanted]), LogBase(3, 2), ctx)
     assert progress is (diverging is None)

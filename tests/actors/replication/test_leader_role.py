@@ -7,7 +7,7 @@ import pytest
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Millis
 from barnabas.actors.messages.replication import FetchPartition
-from barnabas.actors.replication.leader_role import Divergence, LeaderRole, majority
+from barnabas.actors.replication.leader_role import Divergence, LeaderRole
 from support.logs import P0, grow, new_log
 
 
@@ -185,13 +185,3 @@ def test_synced_can_end_the_lag() -> None:
     fetch(leading, 3, durable=0, now=10)
     leading.synced(2, 5, 3, Millis(30))
     assert leading.followers[2].caught_up_at == 30
-
-
-# --- Majorities ---
-
-
-@pytest.mark.parametrize(
-    ("ends", "end"), [([7], 7), ([7, 3], 3), ([7, 3, 5], 5), ([9, 1, 1], 1), ([9, 9, 1], 9), ([4, 3, 2, 1], 2)]
-)
-def test_a_majority_is_more_than_half_of_the_voters(ends: list[int], end: int) -> None:
-    assert majority(ends) == end
