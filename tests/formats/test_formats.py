@@ -33,9 +33,10 @@ HERE = Path(__file__).resolve().parent
 DOCS = HERE.parents[1] / "docs"
 RELEASED = sorted(path.parent for path in HERE.glob("*/names.json"))
 UNRELEASED = sorted(path.parent for path in HERE.glob("*/expected.json") if path.parent not in RELEASED)
+EARLIER = [pytest.param(folder, marks=pytest.mark.long) for folder in RELEASED[:-1]]
 
 
-@pytest.fixture(scope="module", params=RELEASED, ids=lambda path: f"format-{path.name}")
+@pytest.fixture(scope="module", params=[*EARLIER, RELEASED[-1]], ids=lambda path: f"format-{path.name}")
 def stored(request: pytest.FixtureRequest) -> Path:
     """The folder of a format."""
     folder: Path = request.param
@@ -199,7 +200,8 @@ def test_released_command_lines_are_accepted(stored: Path) -> None:
     for file in (stored / "configs" / "examples").iterdir():
         text = re.sub(r"\\\n#?\s*", "", file.read_text("utf-8")).replace("%i", "1")
         found = re.findall(r"\bnode /etc/barnabas/cluster\.toml [^#\n]*", text)
-        assert found, file
+        found += re.findall(r"\brun: barnabas ([^#\n]*)", text)  # the steps of a workflow
+        assert found or file.name == "compose.yaml", file  # that one starts no node by a command line
         lines += [f"barnabas {line}" for line in found]
     known = parser()
     assert [line for line in lines if not accepted(known, line)] == []
