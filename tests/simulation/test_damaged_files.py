@@ -64,7 +64,11 @@ def test_any_one_file_may_be_empty_zeroed_or_missing(how: str) -> None:
         host = cluster.world.hosts[victim]
         if path in QUORUM:
             assert host.node is None, (path, damage)
-            assert "this controller might vote twice: restore" in str(host.stopped), (path, damage, host.stopped)
+            assert "this controller might vote twice: leave" in str(host.stopped), (
+                path,
+                damage,
+                host.stopped,
+            )
         else:
             cluster.until(cluster.whole, 20_000)
         seen.add(path)
