@@ -25,7 +25,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ...storage.checkpoint import CLEANED, HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, read_offsets, write_offsets
-from ...storage.disk.interface import Disk, DiskFull, Generation, StorageError
+from ...storage.disk.interface import Disk, DiskFull, Generation, OutOfDescriptors, StorageError
 from ...storage.log.log import Log
 from ...storage.log.recovery import METADATA, Recovered, RecoverLog, topic_id_in
 from ...storage.log.settings import LogSettings
@@ -435,7 +435,7 @@ class Replicas:
         for replica in replicas:
             self._collect(replica)
         if over:
-            with suppress(DiskFull):  # without the new values, the next start has more records to read
+            with suppress(DiskFull, OutOfDescriptors):  # the next start then has more records to read
                 self._write(disk)
 
     def flush_lazy(self, ctx: Context) -> list[Partition]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ...storage.checkpoint import read_offsets, write_offsets
-from ...storage.disk.interface import Disk, DiskFull, DiskReader, Generation
+from ...storage.disk.interface import Disk, DiskFull, DiskReader, Generation, OutOfDescriptors
 
 PATH = "metadata/recovery-point-offset-checkpoint"
 _KEY = ("__cluster_metadata", 0)
@@ -30,7 +30,7 @@ class RecoveryPoint:
         more records.
         """
         if offset != self.offset:
-            with suppress(DiskFull):
+            with suppress(DiskFull, OutOfDescriptors):
                 write_offsets(disk, PATH, {_KEY: offset})
                 self.offset = offset
 

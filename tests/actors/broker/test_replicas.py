@@ -17,7 +17,7 @@ from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
 from barnabas.actors.replication.replica import Replica
 from barnabas.storage.checkpoint import HIGH_WATERMARKS, RECOVERY_POINTS, read_offsets
-from barnabas.storage.disk.interface import JobId, flush_now
+from barnabas.storage.disk.interface import JobId, OutOfDescriptors, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.recovery import topic_id_in
 from barnabas.storage.log.tail_cache import MAX_CACHED_BYTES
@@ -537,3 +537,17 @@ def test_the_tail_caches_of_all_replicas_share_one_budget() -> None:
     for partition in metadata.partitions:
         replicas.delete(partition, ctx)
     assert replicas.tail_budget.bytes == 0
+
+
+def test_a_periodic_checkpoint_is_left_out_while_no_descriptor_is_free(monkeypatch) -> None:
+    def refuse(*_: object) -> None:
+        raise OutOfDescriptors("Too many open files")
+
+    ctx = written("abc", checkpoint=False)
+    replicas, _ = opened(ctx)
+    with monkeypatch.context() as patch:
+        patch.setattr(MemoryDisk, "replace", refuse)
+        replicas.checkpoint_some(ctx.disk)
+    before = ctx.disk.written
+    replicas.checkpoint_some(ctx.disk)
+    assert ctx.disk.written > before
