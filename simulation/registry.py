@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from .invariants.groups import GroupsChecker
+from .invariants.kafka_connections import KafkaConnectionsChecker
 from .invariants.levels import LevelsChecker
 from .invariants.log_contents import LogContentsChecker
 from .invariants.reassignments import ReassignmentsChecker
@@ -23,6 +24,7 @@ from .workload import Command, Workload
 from .workloads.changes import ChangesWorkload
 from .workloads.compacted_topic import CompactedTopicWorkload
 from .workloads.groups import GroupsWorkload
+from .workloads.kafka import KafkaWorkload
 from .workloads.levels import LevelsWorkload
 from .workloads.log import LogWorkload
 from .workloads.retention import RetentionWorkload
@@ -37,6 +39,7 @@ _ALL: tuple[type[Workload], ...] = (
     RetentionWorkload,
     CompactedTopicWorkload,
     LevelsWorkload,
+    KafkaWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""
@@ -52,6 +55,7 @@ def families(run: Simulation) -> list[Checker]:
         GroupsChecker(run),
         LogContentsChecker(run),
         *[LevelsChecker(run)] * ("levels" in run.swarm.workloads),
+        KafkaConnectionsChecker(),
     ]
 
 

@@ -40,6 +40,7 @@ from .invariants.log_recovery import LogRecoveryChecker
 from .invariants.metadata import MetadataChecker
 from .invariants.quorum import QuorumChecker
 from .invariants.replica_logs import ReplicaLogsChecker
+from .kafka_clients.selection import Selection
 from .machines import Machines
 from .nemesis import Nemesis
 from .network import HostileNetwork
@@ -131,6 +132,7 @@ class Simulation:
             self.world.lets_die = (Exception, Killed)
         self.world.observers.append(self.oracle)
         self.machines = Machines(self.world, swarm.shape)
+        self.kafka = Selection(self.world, self.machines.brokers, swarm.workloads.get("kafka"))
         self.workload = LogWorkload(self, {})
         others = [WORKLOADS[name](self, settings) for name, settings in swarm.workloads.items()]
         self.workloads = {workload.name: workload for workload in [self.workload, *others]}

@@ -9,6 +9,13 @@ from __future__ import annotations
 from .source_changes import Change
 
 BUG_SOURCES: dict[str, tuple[Change, ...]] = {
+    "drop-requests-at-close": (
+        Change(
+            "transport.kafka.connection",
+            "        self._table.lost(self)\n",
+            "        self._table.lost(self)\n        self.drop_frames()\n",
+        ),
+    ),
     "compact-outside-isr": (
         Change(
             "actors.broker.cleaner",

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from ..scenarios import disks, groups, levels, replication, retention
+from ..scenarios import disks, groups, kafka, levels, replication, retention
 from ..scenarios.disks import PageCacheStage
 from ..scenarios.groups import GroupStage, stage
 from ..scenarios.replication import ScenarioStage
@@ -226,5 +226,9 @@ BUGS = (
     Bug(
         "level-while-down", 0, "KIP-584", "the level is raised while an old broker is down",
         ("LEVEL",), levels.an_old_broker_is_down, levels.UpgradeStage, rare=True,
+    ),
+    Bug(
+        "drop-requests-at-close", 0, "KAFKA-3703", "requests that have arrived are dropped when their client closes",
+        ("K1",), kafka.a_script_writes_and_closes, kafka.KafkaStage, rare=True,
     ),
 )  # fmt: skip

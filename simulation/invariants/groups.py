@@ -34,6 +34,8 @@ from ...actors.messages.envelope import Envelope, Partition
 from ...actors.messages.groups import JOINING, GroupHeartbeat, GroupHeartbeatDone
 from ...actors.messages.offsets import CommitOffsets, FetchOffsets, OffsetsCommitted, OffsetsFetched
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
+from ...transport.kafka.metadata_view import topic_id_of
+from ..kafka_clients.member import KafkaMember
 from ..oracle import Checker
 from ..state_views import coordinator_of, looking_at, shards_of
 from ..world import Host, World
@@ -73,6 +75,19 @@ class _Question(NamedTuple):
     group: str
     partitions: frozenset[Partition] | None  # None: all
     acked: Mapping[Partition, _Acked]
+
+
+def _belief(host: Host) -> tuple[str, int, Collection[Partition]]:
+    """Return the member id, the epoch and the partitions of the member on a host."""
+    consumer = host.node.actors.get("consumer") if host.node is not None else None
+    if isinstance(consumer, GroupConsumerActor):
+        member = consumer.coordinator.member
+        return member.member, member.epoch, member.owned
+    if isinstance(consumer, KafkaMember):
+        topics = consumer.topics
+        owned = [Partition(topic_id_of(topics[name].id), at) for name, at in sorted(consumer.owned) if name in topics]
+        return consumer.member, consumer.epoch, owned
+    return "", JOINING, ()
 
 
 class GroupsChecker(Checker):
@@ -259,6 +274,8 @@ class GroupsChecker(Checker):
         consumer = host.node.actors.get("consumer") if host.node is not None else None
         if isinstance(consumer, GroupConsumerActor) and self._client(host, consumer):
             changed[consumer.coordinator.member.link.group] = None
+        elif isinstance(consumer, KafkaMember):
+            changed[consumer.membership.group] = None
         for name in changed:
             self._owners(world, name)
 
@@ -422,14 +439,11 @@ class GroupsChecker(Checker):
             return
         owners: dict[Partition, str] = {}
         for host in world.hosts.values():
-            consumer = host.node.actors.get("consumer") if host.node is not None else None
-            if not isinstance(consumer, GroupConsumerActor):
-                continue
-            member = consumer.coordinator.member
-            if member.member not in group.consumer.members or member.epoch <= JOINING:
+            member, epoch, owned = _belief(host)
+            if member not in group.consumer.members or epoch <= JOINING:
                 continue
             self.premise("G2")
-            for partition in member.owned:
+            for partition in owned:
                 other = owners.setdefault(partition, host.name)
                 if other != host.name:
                     what = f"{other} and {host.name} are in {name} and both own {partition.index}"

@@ -29,6 +29,8 @@ from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...actors.messages.offsets import CommitOffsets, FetchOffsets, NewOffset, OffsetsFetched
 from ...storage.disk.memory import MemoryDisk
 from ..history import NEVER, Op, Outcome
+from ..kafka_clients.client import Setup
+from ..kafka_clients.member import Membership
 from ..state_views import coordinator_of
 from ..swarm import Shape
 from ..workload import Command, Settings, Workload
@@ -220,7 +222,10 @@ class GroupsWorkload(Workload):
         self.static = {name for name in self.members if self._chance.random() < self.figure("static")}
         for name in self.members:
             self._wants[name] = (list(self._topics), "")
-            self.world.add(name, partial(self._native, name), self._disk(name), [TOPIC_LEADERSHIP], "consumer")
+            if kafka := run.kafka.replacing(name):
+                self.world.add(name, partial(self._kafka, kafka), self._disk(name))
+            else:
+                self.world.add(name, partial(self._native, name), self._disk(name), [TOPIC_LEADERSHIP], "consumer")
         for name in self.classic:
             self.world.add(name, partial(self._classic, name), self._disk(name), [TOPIC_LEADERSHIP], "classic")
         self.host(ASKER, "asker", GroupAsker(run.machines.brokers, self), [TOPIC_LEADERSHIP])
@@ -247,9 +252,20 @@ class GroupsWorkload(Workload):
 
     # --- Hosts ---
 
-    def _native(self, name: str, boot: Boot) -> dict[str, Actor]:
+    def _application(self, name: str) -> Application:
         self._lives[name] = self._lives.get(name, 0) + 1
         application = self.applications[name] = Application(self, name, self._lives[name])
+        self.world.at(0, partial(self.subscribe, application))
+        return application
+
+    def _kafka(self, setup: Setup, boot: Boot) -> dict[str, Actor]:
+        name = setup.host
+        instance = f"static-{name}" if name in self.static else None
+        membership = Membership(GROUP, instance, self.figure("session_ms"), self.figure("rebalance_ms"), self._topics)
+        return {"consumer": self.run.kafka.member(name)(setup, self._application(name), membership)}
+
+    def _native(self, name: str, boot: Boot) -> dict[str, Actor]:
+        application = self._application(name)
         assignor = str(self.settings["assignor"])
         member = MemberSettings(
             GROUP,
@@ -263,7 +279,6 @@ class GroupsWorkload(Workload):
         application.actor = GroupConsumerActor(
             self.run.machines.brokers, application, consumer, settings, application.plan
         )
-        self.world.at(0, partial(self.subscribe, application))
         return {"consumer": application.actor}
 
     def _classic(self, name: str, boot: Boot) -> dict[str, Actor]:

@@ -2,9 +2,9 @@
 
 Each producer sends unique values to chosen partitions, several at a time. Some producers are *unsafe* (acks 0 or 1),
 and their records may be lost. Consumers read all partitions from the beginning, and never stop. Another client
-regularly asks for the end offsets. The clients are the real client actors; this module only plays the applications.
-When all faults are repaired, one more consumer reads everything from the beginning to the end. It must get all
-acknowledged records.
+regularly asks for the end offsets. The clients are the real client actors or models of Kafka's clients; this module
+only plays the applications. When all faults are repaired, one more consumer reads everything from the beginning to the
+end. It must get all acknowledged records.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from ...actors.clients.consumer_callbacks import Chunk, ConsumerSettings
 from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.errors import ErrorCode
-from ...actors.kernel import Incarnation, Message, Millis
+from ...actors.kernel import Actor, Incarnation, Message, Millis
 from ...actors.messages.admin import ElectLeaders
 from ...actors.messages.consume import EARLIEST, LATEST
 from ...actors.messages.describe_cluster import Described
@@ -40,6 +40,9 @@ from ...actors.messages.envelope import TopicId
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...storage.records.batch import Record
 from ..history import Op, Outcome
+from ..kafka_clients.client import Setup
+from ..kafka_clients.consumer import KafkaConsumer
+from ..kafka_clients.producer import KafkaProducer
 from ..workload import Command, Settings, Workload
 from ..world import Micros
 
@@ -48,6 +51,9 @@ if TYPE_CHECKING:
 
 MAX_OUTSTANDING = 60
 LATEST_EVERY_US = 700_000
+SCRIPT = "script"
+"""The producer that the workload "kafka" controls."""
+
 ELECTION = object()
 """The token of an unclean election."""
 
@@ -246,14 +252,14 @@ class LogWorkload(Workload):
         self.host("admin", "admin", AdminActor(self.bootstrap, _AdminOutlet(self)), [TOPIC_LEADERSHIP])
         for place, name in enumerate(self.producers):
             acks = -1 if place < shape.producers else (place + 1) % 2
-            producer = ProducerSettings(acks=acks, idempotent=acks == -1, delivery_timeout_ms=30_000)
-            self._waiting[name] = {}
-            make = partial(ProducerActor, self.bootstrap, _ProducerOutlet(self), producer)
-            self.mortal_host(name, "producer", make, [TOPIC_LEADERSHIP])
+            self._producer(name, acks, run.kafka.replacing(name))
         for name in [*self.consumers, "asker"]:
             self._consumer(name, final=False)
         self.mortal = [*self.producers, *self.consumers]
         self.clients = ["admin", "asker", *self.mortal]
+        if "kafka" in run.swarm.workloads:
+            self._producer(SCRIPT, 0, run.kafka.setup(SCRIPT))
+            self.clients.append(SCRIPT)
 
     # --- Phases ---
 
@@ -399,7 +405,7 @@ class LogWorkload(Workload):
             return
         if command.topic not in self.topics or len(waiting) > MAX_OUTSTANDING:
             return
-        safe = self.producers.index(name) < self.shape.producers
+        safe = name in self.producers[: self.shape.producers]
         process = f"{name}/{self._lives[name]}" if self._lives[name] else name
         tokens: list[object] = []
         records = []
@@ -442,13 +448,25 @@ class LogWorkload(Workload):
         for consumer in self.consumers:
             self.assign(consumer)
 
+    def _producer(self, name: str, acks: int, kafka: Setup | None) -> None:
+        self._waiting[name] = {}
+        if kafka is not None:
+            self.mortal_host(name, "producer", partial(KafkaProducer, kafka, _ProducerOutlet(self), acks), [])
+            return
+        settings = ProducerSettings(acks=acks, idempotent=acks == -1, delivery_timeout_ms=30_000)
+        make = partial(ProducerActor, self.bootstrap, _ProducerOutlet(self), settings)
+        self.mortal_host(name, "producer", make, [TOPIC_LEADERSHIP])
+
     def _consumer(self, name: str, *, final: bool) -> None:
         """Add a consumer. At each start of its process, it reads everything from the beginning."""
+        kafka = None if final else self.run.kafka.replacing(name)
 
-        def make() -> ConsumerActor:
+        def make() -> Actor:
             callbacks = self._outlets[name] = _ConsumerOutlet(self, name, final=final)
             if name in self.consumers:
                 self.world.at(0, lambda: self.assign(name))
+            if kafka is not None:
+                return KafkaConsumer(kafka, callbacks)
             return ConsumerActor(self.bootstrap, callbacks, ConsumerSettings(max_wait_ms=300))
 
-        self.mortal_host(name, "consumer", make, [TOPIC_LEADERSHIP])
+        self.mortal_host(name, "consumer", make, [] if kafka else [TOPIC_LEADERSHIP])

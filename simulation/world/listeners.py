@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from ...actors.kernel import Message, Millis
-from ...actors.messages.envelope import Envelope
+from msgspec.structs import replace
+
+from ...actors.kernel import Incarnation, Message, Millis
+from ...actors.messages.envelope import VERSION, Envelope, RouteGone
 from ...actors.node import Node
 from ...transport.kafka.connection import Connection
 from ...transport.kafka.event_loop import Transport
@@ -37,7 +39,7 @@ class SimulatedListener:
         self.core = KafkaListener(view, limits, self._log)
         self.routes = self.core.routes = f"{KafkaListener.routes}{host.life}-"  # observers tell the processes apart
         self.reply, self.peer_dropped, self.peer_back = self.core.reply, self.core.peer_dropped, self.core.peer_back
-        self.lines: list[str] = []  # the log
+        self.streams: dict[str, AcceptedStream] = {}  # by route
         self._stepping = False  # a step is scheduled
         self.core.start(self, self._step_soon)
 
@@ -46,7 +48,9 @@ class SimulatedListener:
         return self.core.serving
 
     def accept(self, transport: Transport, client: str) -> AcceptedStream:
-        return AcceptedStream(self.core.accept(transport, client))
+        stream = AcceptedStream(self.core.accept(transport, client))
+        self.streams[stream.connection.session.route] = stream
+        return stream
 
     def turned(self) -> None:
         self.core.turned()
@@ -64,7 +68,6 @@ class SimulatedListener:
             self._world.input(self._host, partial(self.core.step, self, *self._world.times(self._host)))
 
     def _log(self, line: str) -> None:
-        self.lines.append(line)
         if "Traceback" in line:
             self._world.at(0, partial(_fail, line))  # later, because the listener would catch it here
 
@@ -88,15 +91,20 @@ class SimulatedListener:
     # --- NodeInputs ---
 
     def deliver(self, envelope: Envelope, origin: str, now: Millis, wall: Millis) -> None:
-        for observer in self._world.observers:
-            observer.delivered(self._world, self._host.name, envelope)
+        self._show(replace(envelope, sender=envelope.sender.removeprefix("@")))  # as if the route were a host
         self._node.deliver(envelope, origin, now, wall)
 
     def tell(self, actor: str, message: Message, now: Millis, wall: Millis) -> None:
         self._node.tell(actor, message, now, wall)
 
     def route_gone(self, route: str, now: Millis, wall: Millis) -> None:
+        self._show(Envelope(VERSION, route.removeprefix("@"), Incarnation(0), "", Incarnation(0), RouteGone(route)))
+        del self.streams[route]
         self._node.route_gone(route, now, wall)
+
+    def _show(self, envelope: Envelope) -> None:
+        for observer in self._world.observers:
+            observer.delivered(self._world, self._host.name, envelope)
 
 
 def _fail(line: str) -> None:
@@ -107,15 +115,17 @@ class AcceptedStream:
     """Passes the callbacks of a stream to its connection."""
 
     def __init__(self, connection: Connection) -> None:
-        self._connection = connection
+        self.connection = connection
+        self.received = bytearray()  # all bytes that the connection has got
         self.connection_lost = connection.connection_lost
         self.pause_writing, self.resume_writing = connection.pause_writing, connection.resume_writing
 
     def data_received(self, data: bytes) -> None:
         at = 0
-        while at < len(data) and not self._connection.closing:
-            buffer = self._connection.get_buffer()
+        while at < len(data) and not self.connection.closing:
+            buffer = self.connection.get_buffer()
             size = min(len(buffer), len(data) - at)
             buffer[:size] = data[at : at + size]
+            self.received += buffer[:size]
             at += size
-            self._connection.buffer_updated(size)
+            self.connection.buffer_updated(size)

@@ -32,6 +32,13 @@ report = simulate({seed}, 5)
 print(report.trace, report.events, report.acknowledged, report.premises, report.violations)
 """
 
+_KAFKA = """
+from barnabas.simulation.run import Options, simulate
+figures = {"kafka": {"share": 1.0, "protocol": "both", "split": 0.4}}
+report = simulate(1, 4, Options(workloads=("groups", "kafka"), figures=figures, settle=False))
+print(report.trace, report.events, report.acknowledged, report.premises, report.violations)
+"""
+
 _SUITS = """
 import sys
 from importlib.util import find_spec
@@ -70,9 +77,8 @@ def test_a_quorum_leaves_the_same_trace_in_two_processes(seed: int) -> None:
     assert first == _run(program, "2")
 
 
-@pytest.mark.parametrize("seed", [3, 6])
-def test_a_cluster_leaves_the_same_trace_in_two_processes(seed: int) -> None:
-    program = _CLUSTER.format(seed=seed)
+@pytest.mark.parametrize("program", [_CLUSTER.format(seed=3), _KAFKA], ids=["seed 3", "Kafka clients"])
+def test_a_cluster_leaves_the_same_trace_in_two_processes(program: str) -> None:
     first = _run(program, "1")
     assert first.strip(), "the run says what came of it"
     assert first == _run(program, "2")

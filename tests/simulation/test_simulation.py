@@ -74,7 +74,7 @@ def test_votes_that_reach_a_paused_candidate_late_break_no_promise() -> None:
     """Found by seed 164: the candidate leads an old epoch, beside the leader of the newer one, and can commit nothing
     (R6).
     """
-    report = simulate(164, 22)
+    report = simulate(164, 22, Options(workloads=("expiring", "table")))
     assert report.violations == []
 
 
