@@ -255,9 +255,12 @@ class Node:
         self._drain()
 
     def advance(self, now: Millis, wall: Millis) -> None:
-        """Fire all timers that are due, in the order of their deadlines."""
+        """Fire the timers that are due, in the order of their deadlines. Timers that they set wait for the next call,
+        also with a delay of 0: so an actor that works in slices lets messages in between.
+        """
         self.now, self.wall = now, wall
-        while self._heap and self._heap[0][0] <= now:
+        last = self._sequence
+        while self._heap and self._heap[0][0] <= now and self._heap[0][1] <= last:
             due, _, context, timer = heappop(self._heap)
             if timer is None:
                 continue

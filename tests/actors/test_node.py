@@ -319,3 +319,14 @@ def test_a_periodic_timer_reaches_the_ticks_of_the_clock_without_being_late_or_h
             assert now + 125 <= scene.node.deadline <= now + 250
             now = scene.node.deadline
         assert now == 1_500
+
+
+def test_a_timer_that_a_timer_sets_for_now_lets_messages_in_first():
+    class Slice(Timer, frozen=True):
+        pass
+
+    scene = Scene()
+    scene.a.on_timer = lambda timer, ctx: (scene.a.heard.append("slice"), ctx.set_timer(timer, 0))
+    scene.ctx.set_timer(Slice(), 0)
+    scene.node.advance(Millis(1_000), Millis(5_000))
+    assert (scene.a.heard, scene.node.deadline) == (["slice"], 1_000)
