@@ -134,6 +134,10 @@ class AdminDue(Timer, frozen=True):
     id: int
 
 
+class LeadersWanted(Timer, frozen=True):
+    """Time to ask for the leaders of the topics that were just created or extended, all in one request."""
+
+
 class _Asked:
     """An admin command that is not complete yet, and the state of its request."""
 
@@ -178,6 +182,7 @@ class AdminActor(Actor):
         self._deletions = DeletionRequests(self.leadership, self._lookup, callbacks)
         self._groups = CoordinatorRequests(self.leadership, callbacks)
         self._pending: dict[int, _Asked] = {}
+        self._granted_topics: list[int] = []  # the ids of requests for whose leaders the client has not asked yet
         self._next_id = 0
         self._newest_metadata_offset = -1  # the metadata offset of the newest answer
 
@@ -241,7 +246,9 @@ class AdminActor(Actor):
 
     def on_timer(self, timer: Timer, ctx: Context) -> None:
         subs = (self.leadership, self._deletions, self._groups)
-        if (
+        if isinstance(timer, LeadersWanted):
+            self._want_leaders(ctx)
+        elif (
             not any(sub.on_timer(timer, ctx) for sub in subs)
             and isinstance(timer, AdminDue)
             and timer.id in self._pending
@@ -415,15 +422,22 @@ class AdminActor(Actor):
         waits = isinstance(command, MakeTopic) or (isinstance(command, AlterCluster) and command.partitions > 0)
         if waits and isinstance(message, AdminDone):
             asked.changed_topic, asked.done = message.topic_id, message
-            self.leadership.want(_of(command), ctx)
             self._again(message.id, AGAIN_MS, ctx)
-            self._look_for_leaders(ctx)
+            if not self._granted_topics:
+                ctx.set_timer(LeadersWanted(), 0)
+            self._granted_topics.append(message.id)
             return
         self._over(message.id, ctx)
         if isinstance(command, AlterCluster):
             self._callbacks.answered(command.token, message)
         elif isinstance(message, AdminDone):
             self._callbacks.done(command.token, message.topic_id)
+
+    def _want_leaders(self, ctx: Context) -> None:
+        granted, self._granted_topics = self._granted_topics, []
+        commands = [self._pending[request_id].command for request_id in granted if request_id in self._pending]
+        self.leadership.want_all([_of(one) for one in commands if isinstance(one, MakeTopic | AlterCluster)], ctx)
+        self._look_for_leaders(ctx)
 
     def _look_for_leaders(self, ctx: Context) -> None:
         for request_id, asked in [*self._pending.items()]:

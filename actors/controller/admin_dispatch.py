@@ -20,28 +20,31 @@ from ..messages.admin import (
 from ..metadata.image import MetadataImage
 from .admin_requests import AdminResult, decide_once
 from .configs import alter_configs, describe_configs
+from .creations import Creations, unified
 from .decommissions import drain, remove
 from .elect_leaders import elect
 from .reassignments import list_reassignments, reassign
 from .topics import create, delete, delete_all, grow
-from .write_queue import ControllerResult
+from .write_queue import ControllerResult, Subject
 
 
-def dispatch_admin_request(image: MetadataImage, request: AdminRequest, ctx: Context) -> ControllerResult:
+def dispatch_admin_request(
+    image: MetadataImage, request: AdminRequest, creations: Creations, ctx: Context
+) -> ControllerResult:
     """Let the active controller decide a request, based on this image of the metadata."""
-    return decide_once(image, request, lambda: _rule(image, request, ctx), ctx)
+    return decide_once(image, request, lambda: _rule(image, request, creations, ctx), ctx)
 
 
-def _rule(image: MetadataImage, request: AdminRequest, ctx: Context) -> AdminResult:
+def _rule(image: MetadataImage, request: AdminRequest, creations: Creations, ctx: Context) -> AdminResult:
     match request:
         case CreateTopic():
-            return create(image, request, ctx)
+            return create(image, request, creations, ctx)
         case DeleteTopic():
             return delete(image, request)
         case DeleteTopics():
             return delete_all(image, request)
         case CreatePartitions():
-            return grow(image, request)
+            return grow(image, request, creations)
         case AlterConfigs():
             return alter_configs(image, request)
         case Reassign():
@@ -54,6 +57,15 @@ def _rule(image: MetadataImage, request: AdminRequest, ctx: Context) -> AdminRes
             return remove(image, request)
         case _:
             raise AssertionError(f"nobody decides {request!r}")
+
+
+def subject_of(request: Message) -> Subject | None:
+    """Return the only topic that the decision about a request depends on; None if it may depend on others too."""
+    match request:
+        case CreateTopic(name=name) | CreatePartitions(name=name):
+            return Subject(type(request), unified(name))
+        case _:
+            return None
 
 
 def answer_admin_query(image: MetadataImage, query: DescribeConfigs | ListReassignments) -> Message:

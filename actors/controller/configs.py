@@ -86,13 +86,13 @@ def _enough_now(image: MetadataImage, record: MetadataRecord) -> list[PartitionC
     the partition needs no ELR, and records may be committed.
     """
     changes = []
-    for partition in sorted(image.partitions):
-        state = image.partitions[partition]
+    one_topic = isinstance(record, TopicConfigured) and image.partitions_of(record.id)
+    for state in one_topic or [image.partitions[partition] for partition in sorted(image.partitions)]:
         if not (state.elr or state.last_known_elr or state.pristine):
             continue
-        own, defaults = image.topics[partition.topic].configs, image.topic_defaults
+        own, defaults = image.topics[state.partition.topic].configs, image.topic_defaults
         if isinstance(record, TopicConfigured):
-            own = record.configs if record.id == partition.topic else own
+            own = record.configs
         elif isinstance(record, BrokersConfigured) and record.broker == ALL_BROKERS:
             defaults = image.topic_defaults_with(record.configs)
         elif isinstance(record, ClusterDefaults):

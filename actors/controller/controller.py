@@ -45,10 +45,11 @@ from ..metadata.image import MetadataImage
 from ..metadata.records import ClusterDefaults, MetadataRecord
 from ..metadata.service import MetadataSource, describe, leadership
 from ..quorum.log import LogBase
-from .admin_dispatch import answer_admin_query, dispatch_admin_request
+from .admin_dispatch import answer_admin_query, dispatch_admin_request, subject_of
 from .admin_requests import decide_once
 from .broker_sessions import BrokerSessions
 from .configs import follow_file
+from .creations import Creations
 from .isr_changes import alter
 from .level_changes import LevelChanges
 from .periodic_tasks import PeriodicTasks, PeriodicTaskTimer
@@ -106,6 +107,7 @@ class Controller(Actor):
         # By broker: its epoch and the id of its newest AlterPartition request; kept in all epochs.
         self._proposals: dict[int, tuple[int, int]] = {}
         # By node: failed connections that were reported while this controller was not active.
+        self._creations: Creations | None = None  # None until the first admin request
         self._dead_peers: dict[str, PeerGone] = {}
         self._file_defaults = ClusterDefaults(
             config.default_partitions, config.default_replication, dict(config.default_configs)
@@ -214,8 +216,9 @@ class Controller(Actor):
             if reply is not None:
                 ctx.send(sender, reply)
             return
-        level = ctx.levels.of(node_of(sender))
-        self.write_queue.submit(WriteRequest(lambda ctx: self._decide(message, level, ctx), sender, message), ctx)
+        level, subject = ctx.levels.of(node_of(sender)), subject_of(message)
+        write = WriteRequest(lambda ctx: self._decide(message, level, ctx), sender, message, subject=subject)
+        self.write_queue.submit(write, ctx)
 
     def _newest(self, message: AlterPartition) -> bool:
         """Whether this request is newer than all others from the same registration of the broker.
@@ -251,7 +254,9 @@ class Controller(Actor):
                     self.image, message, lambda: self.level_changes.on_request(message, self.image, ctx), ctx
                 )
             case _:
-                return dispatch_admin_request(self.image, message, ctx)
+                if self._creations is None or self._creations.end != self.image.end:
+                    self._creations = Creations(self.image)
+                return dispatch_admin_request(self.image, message, self._creations, ctx)
 
     def _on_heartbeat(self, sender: Address, beat: BrokerHeartbeat, ctx: Context) -> None:
         self.level_changes.on_heartbeat(beat, ctx.levels.of(node_of(sender)), self.image)

@@ -19,6 +19,7 @@ from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..metadata.state import TopicState
 from ..metadata.topic_configs import normalized, validate
 from .admin_requests import NO_TOPIC, AdminRequestRefused, AdminResult, topic_named
+from .creations import Creations, unified
 from .isr_changes import broker_error
 from .placement import Candidate, place
 from .reassignments import check_replicas
@@ -31,12 +32,12 @@ MAX_REPLICATION = 32_767  # an int16 in Kafka's protocol
 _NAME = re.compile(r"[A-Za-z0-9._-]+", re.ASCII)
 
 
-def create(image: MetadataImage, request: CreateTopic, ctx: Context) -> AdminResult:
+def create(image: MetadataImage, request: CreateTopic, creations: Creations, ctx: Context) -> AdminResult:
     """Create a topic with all its partitions. Raises `AdminRequestRefused`."""
     if request.automatic:
         check_automatic_creation(image, request.name, ctx.wall)
     try:
-        return _create(image, request, ctx)
+        return _create(image, request, creations, ctx)
     except AdminRequestRefused as refused:
         by_name = refused.error in (ErrorCode.TOPIC_ALREADY_EXISTS, ErrorCode.INVALID_TOPIC_EXCEPTION)
         if not (by_name or request.automatic or request.validate_only):
@@ -44,18 +45,20 @@ def create(image: MetadataImage, request: CreateTopic, ctx: Context) -> AdminRes
         raise
 
 
-def _create(image: MetadataImage, request: CreateTopic, ctx: Context) -> AdminResult:
-    replication, partitions = _figures(image, request)
+def _create(image: MetadataImage, request: CreateTopic, creations: Creations, ctx: Context) -> AdminResult:
+    replication, partitions = _figures(image, request, creations)
     topic_id = new_topic_id(image, ctx.random)
     if request.assignments:
         created = _assigned(image, topic_id, 0, request.assignments)
     else:
-        created = _placed(image, topic_id, range(partitions), replication)
+        created = _placed(image, topic_id, range(partitions), replication, creations)
+    if not request.validate_only:
+        creations.add(partition.replicas for partition in created)
     records = [TopicCreated(topic_id, request.name, normalized(request.configs)), *created]
     return AdminResult(records, "a client created it", topic_id, creation_of(request.name), tried=request.validate_only)
 
 
-def grow(image: MetadataImage, request: CreatePartitions) -> AdminResult:
+def grow(image: MetadataImage, request: CreatePartitions, creations: Creations) -> AdminResult:
     """Add partitions to a topic. Existing records stay where they are, so new records of a key may go to another
     partition. Raises `AdminRequestRefused`.
     """
@@ -65,7 +68,9 @@ def grow(image: MetadataImage, request: CreatePartitions) -> AdminResult:
         created = _assigned(image, topic.id, topic.partitions, request.assignments)
     else:
         replication = len(image.partitions[Partition(topic.id, 0)].original)
-        created = _placed(image, topic.id, range(topic.partitions, request.total), replication)
+        created = _placed(image, topic.id, range(topic.partitions, request.total), replication, creations)
+    if not request.validate_only:
+        creations.add(partition.replicas for partition in created)
     return AdminResult(created, "a client added partitions", topic.id, tried=request.validate_only)
 
 
@@ -117,7 +122,7 @@ def create_internal(
     assert defaults is not None, "the active controller fixes the defaults before anything else"
     topic_id = new_topic_id(image, ctx.random)
     try:
-        created = _placed(image, topic_id, range(wanted.partitions), defaults.replication)
+        created = _placed(image, topic_id, range(wanted.partitions), defaults.replication, Creations(image))
     except AdminRequestRefused as refused:
         return answer(refused.error, reason=refused.reason)
     records = [TopicCreated(topic_id, wanted.name, {**wanted.configs, **(configs or {})}), *created]
@@ -152,7 +157,7 @@ def new_topic_id(image: MetadataImage, random: Random) -> TopicId:
             return topic_id
 
 
-def _figures(image: MetadataImage, request: CreateTopic) -> tuple[int, int]:
+def _figures(image: MetadataImage, request: CreateTopic, creations: Creations) -> tuple[int, int]:
     """Check the request; return the replication factor and the number of partitions. Raises `AdminRequestRefused`."""
     problem = name_problem(request.name)
     if problem is None and request.name in INTERNAL_TOPICS:
@@ -164,7 +169,9 @@ def _figures(image: MetadataImage, request: CreateTopic) -> tuple[int, int]:
         raise AdminRequestRefused(
             ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic {request.name!r} exists already.", existing.id
         )
-    _check_collision(image, request.name)
+    if "_" in unified(request.name) and (other := creations.names.get(unified(request.name))):
+        reason = f"Topic {request.name!r} collides with topic {other!r}: names must differ in more than '.' and '_'."
+        raise AdminRequestRefused(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
     if request.assignments and (request.partitions, request.replication) != (-1, -1):
         reason = "The request assigns the replicas, so it cannot also set partitions or the replication factor."
         raise AdminRequestRefused(ErrorCode.INVALID_REQUEST, reason)
@@ -186,15 +193,6 @@ def _figures(image: MetadataImage, request: CreateTopic) -> tuple[int, int]:
     return replication, partitions
 
 
-def _check_collision(image: MetadataImage, name: str) -> None:
-    """Refuse `a.b` beside `a_b`, as Kafka does: the names of its metrics do not distinguish them."""
-    unified = name.replace(".", "_")
-    others = [other for other in image.topic_ids if other.replace(".", "_") == unified] if "_" in unified else []
-    if others:
-        reason = f"Topic {name!r} collides with topic {min(others)!r}: names must differ in more than '.' and '_'."
-        raise AdminRequestRefused(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
-
-
 def _check_growth(topic: TopicState, request: CreatePartitions) -> None:
     if topic.name in INTERNAL_TOPICS:
         reason = f"{topic.name} is an internal topic: the number of its partitions cannot change."
@@ -213,10 +211,12 @@ def _check_growth(topic: TopicState, request: CreatePartitions) -> None:
         raise AdminRequestRefused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, reason)
 
 
-def _placed(image: MetadataImage, topic_id: TopicId, indexes: range, replication: int) -> list[PartitionCreated]:
+def _placed(
+    image: MetadataImage, topic_id: TopicId, indexes: range, replication: int, creations: Creations
+) -> list[PartitionCreated]:
     """Create partitions on brokers that `placement` selects. Raises `AdminRequestRefused`."""
     led = Counter(state.replicas[0] for state in (image.partitions_of(topic_id) if topic_id in image.topics else ()))
-    sets = place(topic_id, indexes, replication, _candidates(image, replication), led)
+    sets = place(topic_id, indexes, replication, _candidates(image, replication, creations), led)
     return [_created(image, Partition(topic_id, index), sets[at]) for at, index in enumerate(indexes)]
 
 
@@ -245,7 +245,7 @@ def _created(image: MetadataImage, partition: Partition, replicas: Sequence[int]
     return PartitionCreated(partition, list(replicas), isr, isr[0])
 
 
-def _candidates(image: MetadataImage, replication: int) -> list[Candidate]:
+def _candidates(image: MetadataImage, replication: int, creations: Creations) -> list[Candidate]:
     """Return the running brokers. If they are too few, add some that are down, so that the topic can be created
     nevertheless.
     """
@@ -262,11 +262,5 @@ def _candidates(image: MetadataImage, replication: int) -> list[Candidate]:
     if not up:
         raise AdminRequestRefused(ErrorCode.BROKER_NOT_AVAILABLE, "No broker is up; try again when one is.")
     chosen = up + down[: max(0, replication - len(up))]
-    replicas, leaders = dict.fromkeys(chosen, 0), dict.fromkeys(chosen, 0)
-    for state in image.partitions.values():
-        for replica in state.replicas:
-            if replica in replicas:
-                replicas[replica] += 1
-        if state.replicas[0] in leaders:
-            leaders[state.replicas[0]] += 1
+    replicas, leaders = creations.replicas, creations.leaders
     return [Candidate(broker, image.brokers[broker].rack, replicas[broker], leaders[broker]) for broker in chosen]

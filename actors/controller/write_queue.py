@@ -5,6 +5,9 @@ a `ControllerResult` with the records and the answer. The next decision waits un
 decision sees the results of all earlier ones, and is never based on a state that may still be lost (R10). A decision
 without records is answered at once.
 
+Consecutive decisions of one kind about different topics cannot depend on each other, so they share a commit. A client
+that creates thousands of topics then waits for a few flushes, and so does a failover behind them.
+
 The queue has a limit; beyond it, clients get an error and try again later. When the controller loses the leadership, it
 answers all waiting requests with NOT_CONTROLLER and the id of the new leader. The next leader may still commit the
 records of such a request. So after NOT_CONTROLLER the outcome is unknown, and the client repeats the request at the new
@@ -36,6 +39,7 @@ from ..quorum.log import LogBase
 from ..quorum.voters import VoterSet
 
 MAX_QUEUE = 10_000  # each decision needs a flush, so further ones would time out in the queue
+MAX_SHARED_RECORDS = 400  # no further decision joins a commit with so many: brokers apply it in one turn
 
 
 class Quorum(Protocol):
@@ -81,6 +85,13 @@ class ControllerResult(NamedTuple):
     reply: Callable[[], Message | None] = lambda: None
 
 
+class Subject(NamedTuple):
+    """The kind of a decision, and the only topic that it reads and changes."""
+
+    kind: type[Message]
+    topic: str
+
+
 class WriteRequest(NamedTuple):
     """A decision to make. It is dropped if another one with the same `key` is waiting. `sender` gets the answer or an
     error.
@@ -90,12 +101,12 @@ class WriteRequest(NamedTuple):
     sender: Address | None = None
     request: Message | None = None
     key: Hashable = None
+    subject: Subject | None = None  # None: the decision has a commit of its own
 
 
 class _Waiting(NamedTuple):
     end: int
-    write: WriteRequest
-    decision: ControllerResult
+    decided: list[tuple[WriteRequest, ControllerResult]]
 
 
 class WriteQueue:
@@ -110,12 +121,14 @@ class WriteQueue:
         self._uncommitted: _Waiting | None = None  # appended, but not committed yet
 
     def __len__(self) -> int:
-        return len(self._queue) + (self._uncommitted is not None)
+        return len(self._queue) + (0 if self._uncommitted is None else len(self._uncommitted.decided))
 
     @property
     def cause(self) -> str | None:
         """The cause of the decision that waits for its commit; None if no decision waits."""
-        return None if self._uncommitted is None else self._uncommitted.decision.cause
+        if self._uncommitted is None:
+            return None
+        return next((decision.cause for _, decision in self._uncommitted.decided if decision.cause), "")
 
     def submit(self, write: WriteRequest, ctx: Context) -> None:
         """Add a decision to the queue, or answer with an error if the queue is full."""
@@ -135,26 +148,39 @@ class WriteQueue:
         """
         if self._uncommitted is not None or not self._queue:
             return False
-        write = self._queue.popleft()
-        self._keys.discard(write.key)
-        decision = write.decide(ctx)
-        if not decision.records:
-            self._conclude(write, decision, ctx)
-            return True
-        _check_level(decision.records, self._level())
-        end = self._quorum.append(encode_records(decision.records, timestamp=ctx.wall), ctx)
-        self._uncommitted = _Waiting(end, write, decision)
+        records: list[MetadataRecord] = []
+        decided: list[tuple[WriteRequest, ControllerResult]] = []
+        subjects: set[Subject | None] = set()
+        while True:
+            write = self._queue.popleft()
+            self._keys.discard(write.key)
+            decision = write.decide(ctx)
+            if not decision.records and not decided:
+                self._conclude(write, decision, ctx)
+                return True
+            records += decision.records
+            decided.append((write, decision))
+            subjects.add(write.subject)
+            following = self._queue[0].subject if self._queue else None
+            if write.subject is None or following is None or following.kind is not write.subject.kind:
+                break
+            if following in subjects or max(len(records), len(decided)) >= MAX_SHARED_RECORDS:
+                break
+        _check_level(records, self._level())
+        end = self._quorum.append(encode_records(records, timestamp=ctx.wall), ctx)
+        self._uncommitted = _Waiting(end, decided)
         return True
 
     def committed(self, end: int, ctx: Context) -> None:
-        """Everything below `end` is applied: answer the request that waited for this."""
+        """Everything below `end` is applied: answer the requests that waited for this."""
         if self._uncommitted is not None and end >= self._uncommitted.end:
             waiting, self._uncommitted = self._uncommitted, None
-            self._conclude(waiting.write, waiting.decision, ctx)
+            for write, decision in waiting.decided:
+                self._conclude(write, decision, ctx)
 
     def fail_all(self, ctx: Context) -> int:
         """The leadership is lost: drop all decisions and answer their senders with an error. Return their number."""
-        dropped = [] if self._uncommitted is None else [self._uncommitted.write]
+        dropped = [] if self._uncommitted is None else [write for write, _ in self._uncommitted.decided]
         dropped += self._queue
         self._uncommitted = None
         self._queue.clear()

@@ -272,7 +272,10 @@ class GroupCoordinator(Actor):
     # --- Topics ---
 
     def _topics_moved(self, news: TopicsMoved, ctx: Context) -> None:
-        before = {topic_id: topic.name for topic_id, topic in self.topics.by_id.items()}
+        known = self.topics.by_id
+        before = {
+            topic_id: known[topic_id].name for topic_id in (known if news.whole else news.deleted) if topic_id in known
+        }
         gone = self.topics.update(news)
         names = {topic.name for topic in news.topics} | {before[topic_id] for topic_id in gone if topic_id in before}
         for shard in self.shards.values():
