@@ -15,7 +15,8 @@ from collections.abc import Iterator
 
 from ..disk.interface import Buffer
 from ..records.batch import HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, parse_header
-from ..records.keys import body_of, spans
+from ..records.keys import body_of
+from ..records.search import first_record_from
 from .leader_epochs import LeaderEpochCache
 from .segment import BadBatch, Segment, batch_fault, walk
 from .segment_chain import SegmentChain
@@ -239,12 +240,6 @@ class LogReader:
         if len(data) < header.size or not check_crc(data, header):
             raise self.corrupt(header.base_offset, f"the CRC is not {header.crc:#010x}")
         try:
-            found = spans(body_of(data, header), header.count)
-        # Brokers do not check records, so a client may have written a batch that cannot be decoded.
-        except InvalidBatch:
+            return first_record_from(body_of(data, header), header, timestamp, self._chain.start)
+        except InvalidBatch:  # older releases did not check records, so a log may have such a batch
             return header.base_offset, header.max_timestamp
-        for span in found:
-            time = header.max_timestamp if header.append_time else header.base_timestamp + span.timestamp
-            if time >= timestamp and header.base_offset + span.delta >= self._chain.start:
-                return header.base_offset + span.delta, time
-        return None

@@ -1,0 +1,37 @@
+"""Finds a record in a batch by its timestamp, without making an object of any record."""
+
+from __future__ import annotations
+
+from .batch import BatchHeader, InvalidBatch, long_varint
+
+
+def first_record_from(body: bytes, header: BatchHeader, timestamp: int, offset: int) -> tuple[int, int] | None:
+    """Return (offset, timestamp) of the first record that is at least at this timestamp and this offset. `body` has
+    the records of the batch, decompressed. Raises InvalidBatch.
+    """
+    at, base = 0, header.base_timestamp
+    least = -1 << 64 if header.append_time else timestamp - base
+    # A zigzag varint below this number is too early, also if it is negative. So most need not be decoded.
+    early = max(0, 2 * least)
+    try:
+        for _ in range(header.count):
+            if (size := body[at]) < 128:
+                stamp_at = at + 2  # after the length and the attributes
+                at += 1 + (size >> 1)
+            elif (high := body[at + 1]) < 128:
+                stamp_at = at + 3
+                at += (size >> 1) + (high << 6) - 62
+            else:
+                size, at = long_varint(body, at)
+                stamp_at, at = at + 1, at + max(size, 0)
+            if (low := body[stamp_at]) < 128:
+                if low < early:
+                    continue
+            elif (high := body[stamp_at + 1]) < 128 and low - 128 + (high << 7) < early:
+                continue
+            stamp, delta_at = long_varint(body, stamp_at)
+            if stamp >= least and (found := header.base_offset + long_varint(body, delta_at)[0]) >= offset:
+                return found, header.max_timestamp if header.append_time else base + stamp
+    except IndexError:
+        raise InvalidBatch("malformed", "a record goes beyond the end of its batch") from None
+    return None

@@ -1,0 +1,29 @@
+"""The search by time finds the record that the decoder finds, and survives any bytes."""
+
+from contextlib import suppress
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from barnabas.storage.records.batch import HEADER_SIZE, InvalidBatch, Record, decode_batch, encode_batch, parse_header
+from barnabas.storage.records.search import first_record_from
+
+TIMES = st.one_of(st.integers(0, 200), st.integers(0, 20_000), st.integers(0, 2**45))
+SIZES = st.sampled_from((0, 50, 57, 58, 200, 8_180, 8_190, 20_000))
+
+
+@given(st.lists(st.tuples(TIMES, SIZES), min_size=1, max_size=12), TIMES, st.integers(0, 15), st.data())
+def test_it_agrees_with_the_decoder(shapes, timestamp, offset, data):
+    batch = encode_batch([Record(None, bytes(size), (), time) for time, size in shapes], base_offset=3)
+    timestamp = data.draw(st.sampled_from([timestamp, *(time + step for time, _ in shapes for step in (0, 1))]))
+    records = [(record.offset, record.timestamp) for record in decode_batch(batch)]
+    expected = next((found for found in records if found[0] >= offset and found[1] >= timestamp), None)
+    assert first_record_from(batch[HEADER_SIZE:], parse_header(batch), timestamp, offset) == expected
+
+
+@given(st.binary(max_size=60))
+def test_any_bytes_raise_only_invalid_batch(body):
+    header = parse_header(encode_batch([Record(None, b"", (), 5)] * 4))
+    with suppress(InvalidBatch):
+        found = first_record_from(body, header, 9, 0)
+        assert found is None or found[1] >= 9
