@@ -23,6 +23,7 @@ from ISR and ELR, the broker sets the log aside and copies it again from the lea
 from __future__ import annotations
 
 from functools import partial
+from itertools import islice
 from typing import Final
 
 import msgspec
@@ -69,7 +70,7 @@ from .controlled_shutdown import ControlledShutdown, StopTimer
 from .coordinator_logs import CoordinatorLogs
 from .coordinator_lookup import CoordinatorLookup, InternalTopicTimer, LookupTimer, refusal
 from .corrupt_logs import CorruptLogs
-from .delete_records import DeletionTimer, RecordDeletion
+from .delete_records import DeletionTimer, RecordDeletion, RestOfDeletion
 from .disk_space import DiskSpace
 from .isr_maintenance import IsrMaintenance
 from .lifecycle import BrokerLifecycle, HeartbeatTimer, RegisterTimer
@@ -80,10 +81,14 @@ from .pending_roles import PendingRoles, RolesTimer
 from .producer_expiration import ProducerExpiration
 from .producer_id_pool import ProducerIdPool, ProducerIdTimer
 from .queries import BrokerQueries
-from .reads import Reads, ReadTimer
+from .reads import Reads, ReadTimer, SearchTimer
 from .replicas import Replicas
 from .served_partitions import ServedPartitions
 from .writes import AckTimer, Writes
+
+
+class FlushedTimer(Timer, frozen=True):
+    """Time to tell the next logs of the last flush."""
 
 
 class BrokerConfig(msgspec.Struct, frozen=True):
@@ -131,6 +136,7 @@ class Stop(Message, frozen=True):
 
 
 HOUSEKEEPING_MS = 1000
+FLUSHED_LOGS_PER_TURN = 500
 REVIEWS_PER_TICK = 2000
 """How many replicas are checked per second for followers that lag; each check takes about 10 us."""
 
@@ -227,6 +233,8 @@ class Broker(Actor):
         self._pending_roles = PendingRoles(config.id, config.roles_at_once)
         self._reviews = RoundRobin(self.replica_manager.open, REVIEWS_PER_TICK)
         self._unsynced: dict[Partition, None] = {}
+        self._flushed = Generation(0)  # of the last flush
+        self._untold_of_flush: dict[Partition, None] = {}  # logs that have not counted the last flush yet
         self._awaiting_metadata = AwaitingMetadata()
         self._same_boot = False
         self._boot_count = (
@@ -377,6 +385,12 @@ class Broker(Actor):
                 self.follower_fetches.sessions.on_hw_timer(ctx)
             case ReadTimer():
                 self.reads.on_timer(timer.number, ctx)
+            case FlushedTimer():
+                self._tell_logs_of_flush(ctx)
+            case RestOfDeletion():
+                self.record_deletion.on_rest(ctx)
+            case SearchTimer():
+                self.reads.on_search_timer(ctx)
             case AckTimer():
                 self.writes.on_timer(ctx)
             case CleanerTimer() if not self.controlled_shutdown.closed:
@@ -417,11 +431,25 @@ class Broker(Actor):
 
     def on_synced(self, generation: Generation, ctx: Context) -> None:
         self._drop_unflushed(ctx)
+        self._flushed = generation
+        self._untold_of_flush.update(self._unsynced)
+        self._tell_logs_of_flush(ctx)
+        if not self.controlled_shutdown.closed:
+            self.cleaner.synced(ctx)
+        self.controlled_shutdown.synced(generation, ctx)
+        self._flush_replies(ctx)
+
+    def _tell_logs_of_flush(self, ctx: Context) -> None:
+        """Let the next logs count their flushed records. A flush of thousands of logs takes several turns."""
+        partitions, generation = [*islice(self._untold_of_flush, FLUSHED_LOGS_PER_TURN)], self._flushed
+        if len(partitions) < len(self._untold_of_flush):
+            ctx.set_timer(FlushedTimer(), 0)
         moved: dict[int, list[Partition]] = {}
-        for partition in list(self._unsynced):
+        for partition in partitions:
+            del self._untold_of_flush[partition]
             replica = self.replicas.get(partition)
             if replica is None:
-                del self._unsynced[partition]
+                self._unsynced.pop(partition, None)
                 continue
             try:
                 changed, settled = _synced(replica, generation)
@@ -429,7 +457,7 @@ class Broker(Actor):
                 self._failed(partition, error, ctx)
                 continue
             if settled:
-                del self._unsynced[partition]
+                self._unsynced.pop(partition, None)
             if not changed:
                 continue
             if replica.leading is not None:
@@ -437,10 +465,6 @@ class Broker(Actor):
             elif replica.following is not None:
                 moved.setdefault(replica.leader, []).append(partition)
         self.fetchers.synced(moved, self.broker_epoch, ctx)
-        if not self.controlled_shutdown.closed:
-            self.cleaner.synced(ctx)
-        self.controlled_shutdown.synced(generation, ctx)
-        self._flush_replies(ctx)
 
     def _drop_unflushed(self, ctx: Context) -> None:
         """Take replicas offline whose files were missing at a flush, before the flush counts for anything."""

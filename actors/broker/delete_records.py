@@ -15,6 +15,7 @@ A topic with only the cleanup policy "compact" keeps the last value of each key 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 
 import msgspec
@@ -34,6 +35,12 @@ from .served_partitions import ServedPartitions
 HIGH_WATERMARK = -1
 MAX_WAITING = 10_000
 """How many deletions may wait at one broker. Further ones are refused with THROTTLING_QUOTA_EXCEEDED."""
+
+DELETIONS_PER_TURN = 100  # each may close a segment, and writes a file
+
+
+class RestOfDeletion(Timer, frozen=True):
+    """Time for the next partitions of a large request."""
 
 
 class DeletionTimer(Timer, frozen=True):
@@ -68,11 +75,16 @@ class RecordDeletion:
         self._waiting: dict[int, _Waiting] = {}
         self._waiting_by_partition: dict[Partition, dict[int, None]] = {}
         self._last_id = 0
+        self._rests: deque[tuple[Address, DeleteRecords]] = deque()  # of requests with many partitions
 
     def delete(self, sender: Address, request: DeleteRecords, ctx: Context) -> None:
         """Move the log starts, and answer errors at once. Successful deletions wait for the replicas."""
         refused: list[DeletedPartition] = []
-        for wanted in request.partitions:
+        if rest := request.partitions[DELETIONS_PER_TURN:]:
+            self._rests.append((sender, msgspec.structs.replace(request, partitions=rest)))
+        if self._rests:
+            ctx.set_timer(RestOfDeletion(), 0)
+        for wanted in request.partitions[:DELETIONS_PER_TURN]:
             replica = self._served_partitions.find(wanted.partition, wanted.leader_epoch, ctx)
             if not isinstance(replica, Replica):
                 leader, epoch = self._served_partitions.where(wanted.partition)
@@ -94,6 +106,10 @@ class RecordDeletion:
                 self.progressed(replica, ctx)
         if refused:
             ctx.send(sender, RecordsDeleted(request.id, refused))
+
+    def on_rest(self, ctx: Context) -> None:
+        """Continue the large request whose turn it is."""
+        self.delete(*self._rests.popleft(), ctx)
 
     def progressed(self, replica: Replica, ctx: Context) -> None:
         """A log start may have become durable, here or on a follower: answer the deletions that waited for it."""

@@ -17,7 +17,7 @@ A listener in the same process can ask for an answer in which only a part of the
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Iterable
 
 import msgspec
@@ -61,6 +61,9 @@ SMALL_BYTES = 16 << 10
 DELAYED_READ_BYTES = 1 << 20
 """The most bytes that a delayed `ConsumePartly` reads at once, because one commit may complete many such reads."""
 
+QUERIES_PER_TURN = 1_000
+TIME_SEARCHES_PER_TURN = 2  # each reads a batch, and walks over its records
+
 MAX_WAIT_MS = 30_000  # a delayed read of a client that has vanished is forgotten after this time
 MAX_PARKED = 10_000
 """How many reads may be delayed at one broker. Further ones are answered at once."""
@@ -70,6 +73,16 @@ class ReadTimer(Timer, frozen=True):
     """A delayed read has waited long enough."""
 
     number: int
+
+
+class SearchTimer(Timer, frozen=True):
+    """Time for the next slice of a `FindOffsets` request."""
+
+
+class _Search(msgspec.Struct, frozen=True):
+    sender: Address
+    request: FindOffsets
+    found: list[FoundOffset]  # the answers to its first queries
 
 
 class _DelayedRead(msgspec.Struct, frozen=True):
@@ -88,6 +101,7 @@ class Reads:
         self._delayed_by_partition: dict[Partition, dict[int, None]] = {}
         self.ready: dict[int, None] = {}  # delayed reads for which records were committed
         self._last_id = 0
+        self._searches: deque[_Search] = deque()  # unfinished `FindOffsets` requests, which take turns
 
     def consume(self, sender: Address, request: Consume, ctx: Context) -> None:
         """Answer a read at once, or delay it."""
@@ -226,8 +240,27 @@ class Reads:
     # --- Offsets ---
 
     def find_offsets(self, sender: Address, request: FindOffsets, ctx: Context) -> None:
-        """Answer queries for the first offset, the high watermark, or offsets by timestamp."""
-        ctx.send(sender, OffsetsFound(request.id, [self._offset(query, ctx) for query in request.queries]))
+        """Answer queries for the first offset, the high watermark, or offsets by timestamp. A large request takes
+        several turns.
+        """
+        self._search(_Search(sender, request, []), ctx)
+
+    def on_search_timer(self, ctx: Context) -> None:
+        """Continue the request whose turn it is."""
+        self._search(self._searches.popleft(), ctx)
+
+    def _search(self, search: _Search, ctx: Context) -> None:
+        queries, found, work = search.request.queries, search.found, 0
+        while len(found) < len(queries) and work < QUERIES_PER_TURN:
+            query = queries[len(found)]
+            found.append(self._offset(query, ctx))
+            work += 1 if query.timestamp in (EARLIEST, LATEST) else QUERIES_PER_TURN // TIME_SEARCHES_PER_TURN
+        if len(found) == len(queries):
+            ctx.send(search.sender, OffsetsFound(search.request.id, found))
+        else:
+            self._searches.append(search)
+        if self._searches:
+            ctx.set_timer(SearchTimer(), 0)
 
     def _offset(self, query: OffsetQuery, ctx: Context) -> FoundOffset:
         replica = self._served_partitions.find(query.partition, query.leader_epoch, ctx)

@@ -7,7 +7,7 @@ else is read.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import cache
 from importlib import import_module
 from typing import Any, NamedTuple
@@ -91,15 +91,29 @@ def write_response(header: Header, response: Schema) -> list[Records]:
 
     Record batches in the response may still be in the log. They are read when they are sent.
     """
+    return _with_length(_written(header, response, sliced=False).parts())
+
+
+async def write_response_in_slices(
+    header: Header, response: Schema, next_turn: Callable[[], Awaitable[None]]
+) -> list[Records]:
+    """Like `write_response`, but await `next_turn` before each slice of a long array."""
+    return _with_length(await _written(header, response, sliced=True).finish(next_turn))
+
+
+def _written(header: Header, response: Schema, *, sliced: bool) -> Writer:
     spoken = messages(header.api)
     flexible = header.version >= spoken.flexible_from
-    writer = CompactWriter() if flexible else Writer()
+    writer = (CompactWriter if flexible else Writer)(sliced=sliced)
     writer.int32(0)  # the length
     writer.int32(header.correlation)
     if flexible and header.api.key != API_VERSIONS:  # a client that asks for versions may not know tagged fields
         writer.tags()
     spoken.write_response(writer, response, header.version)
-    parts = writer.parts()
+    return writer
+
+
+def _with_length(parts: list[Records]) -> list[Records]:
     size = sum(map(len, parts)) - 4
     assert isinstance(parts[0], bytearray), "a writer begins with its own bytes"
     parts[0][:4] = size.to_bytes(4)

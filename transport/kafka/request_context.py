@@ -8,16 +8,16 @@ requests. A handler may await only the methods of its context: no sleep and no s
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
 from typing import Any, Protocol, TypeVar, cast
 
 from ...actors.kernel import Message
 from ...actors.messages.groups import GroupReply
 from .client_session import ClientSession
-from .codec import Header, write_response
+from .codec import Header, write_response_in_slices
 from .listener_state import ListenerState
 from .metadata_view import MetadataView
-from .wire import Records, Schema
+from .wire import ELEMENTS_PER_SLICE, Records, Schema
 
 T = TypeVar("T")
 M = TypeVar("M", bound=Message)
@@ -80,7 +80,7 @@ class RequestContext:
         self.session = session
         self.number = number
         self.header = header
-        self.coroutine: Coroutine[None, object, Schema | None] | None = None
+        self.coroutine: Coroutine[None, object, object] | None = None  # the handler, then the writer of its response
         self.done = False
         self.parts: list[Records] = []  # the encoded response; empty if no response is sent
 
@@ -145,6 +145,15 @@ class RequestContext:
         self._dispatcher.yielded(self)
         await _ANSWER
 
+    async def in_slices(self, results: Iterable[T]) -> list[T]:
+        """Collect the results of a generator, and let others work after each slice. The metadata may change then."""
+        collected: list[T] = []
+        for result in results:
+            collected.append(result)
+            if not len(collected) % ELEMENTS_PER_SLICE:
+                await self.next_turn()
+        return collected
+
     async def until(self, true: Callable[[], bool], timeout_ms: int) -> bool:
         """Wait until the condition holds for the metadata of this broker, at most for the timeout. Returns whether it
         holds.
@@ -172,8 +181,13 @@ class RequestContext:
         try:
             self.coroutine.send(answer)
         except StopIteration as finished:
-            return [] if finished.value is None else write_response(self.header, finished.value)
-        raise Unfinished
+            result = finished.value
+        else:
+            raise Unfinished
+        if not isinstance(result, Schema):
+            return result or []
+        self.coroutine = write_response_in_slices(self.header, result, self.next_turn)
+        return self.resume(None)
 
 
 Handler = Callable[[Any, RequestContext], Coroutine[None, object, Schema | None]]

@@ -14,8 +14,8 @@ and never copied.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -260,14 +260,34 @@ class CompactReader(Reader):
         return part
 
 
+ELEMENTS_PER_SLICE = 100
+
+
 class Writer:
-    """Writes a message in the old encoding."""
+    """Writes a message in the old encoding. A `sliced` writer leaves the elements of long arrays to `finish`."""
 
-    __slots__ = ("_buffer", "_parts")
+    __slots__ = ("_buffer", "_long_arrays", "_parts")
 
-    def __init__(self) -> None:
+    def __init__(self, *, sliced: bool = False) -> None:
         self._buffer = bytearray()
         self._parts: list[Records] = []
+        # The elements that are still to be written, with their place in `_parts`. None: the writer is not sliced.
+        self._long_arrays: list[tuple[int, Sequence[Any], Callable[[Writer, Any, int], None], int]] | None = (
+            [] if sliced else None
+        )
+
+    async def finish(self, next_turn: Callable[[], Awaitable[None]]) -> list[Records]:
+        """Write the long arrays, one slice in each turn. Return the message in parts."""
+        for place, values, write, version in reversed(self._long_arrays or ()):
+            pieces: list[Records] = []
+            for at in range(0, len(values), ELEMENTS_PER_SLICE):
+                await next_turn()
+                piece = type(self)(sliced=True)
+                for value in values[at : at + ELEMENTS_PER_SLICE]:
+                    write(piece, value, version)
+                pieces += await piece.finish(next_turn)
+            self._parts[place:place] = pieces
+        return self.parts()
 
     def parts(self) -> list[Records]:
         """Return the message in parts, which must be sent one after the other."""
@@ -358,6 +378,11 @@ class Writer:
     def array(self, values: Sequence[T], write: Callable[[Writer, T, int], None], version: int) -> None:
         """Write an array of structures."""
         self._length(len(values))
+        if len(values) > ELEMENTS_PER_SLICE and self._long_arrays is not None:
+            self._parts.append(self._buffer)
+            self._buffer = bytearray()
+            self._long_arrays.append((len(self._parts), values, write, version))
+            return
         for value in values:
             write(self, value, version)
 

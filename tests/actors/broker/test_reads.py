@@ -392,3 +392,15 @@ def test_an_empty_batch_takes_a_consumer_to_the_end_if_the_last_records_were_rem
         [(0, [0])],
         [(2, [])],
     ]
+
+
+def test_requests_with_many_searches_by_time_take_turns():
+    bench = Bench("abc")
+    for number, count in ((1, 300), (2, 5)):
+        bench.reads.find_offsets(ASKER, FindOffsets(number, [OffsetQuery(P0, 0, WALL_MS)] * count), bench.ctx)
+    turns = 0
+    while bench.ctx.timers.pop(reads.SearchTimer(), None) is not None:
+        bench.reads.on_search_timer(bench.ctx)
+        turns += 1
+    assert [(found.id, len(found.offsets)) for found in bench.ctx.drain(OffsetsFound)] == [(2, 5), (1, 300)]
+    assert turns == 151

@@ -75,7 +75,8 @@ _DEFAULTS = Limits()
 
 
 async def describe_configs(request: DescribeConfigsRequest, context: RequestContext) -> DescribeConfigsResponse:
-    return DescribeConfigsResponse(results=[_described(wanted, request, context) for wanted in request.resources])
+    results = await context.in_slices(_described(wanted, request, context) for wanted in request.resources)
+    return DescribeConfigsResponse(results=results)
 
 
 def _described(

@@ -65,7 +65,8 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
     view = context.view
     if request.topics is None or (context.version == 0 and not request.topics):
         await _settled(view.image.topics.values(), context)
-        topics = [_known(context, view.image.topics[topic]) for _, topic in sorted(view.image.topic_ids.items())]
+        every = map(view.topic, sorted(view.image.topic_ids))
+        topics = await context.in_slices(_known(context, topic) for topic in every if topic is not None)
     elif context.version < IDS_FROM and any(one.name is None or one.topic_id != NO_UUID for one in request.topics):
         refused = [MetadataResponseTopic(ErrorCode.INVALID_REQUEST, one.name, one.topic_id) for one in request.topics]
         return MetadataResponse(topics=refused)
@@ -74,7 +75,7 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
         refusals = await _create_missing(request, context)
         named = [_found(view, wanted) for wanted in request.topics]
         await _settled([topic for topic in named if topic is not None], context)
-        topics = [_topic(context, wanted, refusals) for wanted in request.topics]
+        topics = await context.in_slices(_topic(context, wanted, refusals) for wanted in request.topics)
     places = context.listener.failed_brokers.listed(context.listener.now)
     response = MetadataResponse(
         brokers=[MetadataResponseBroker(*place) for place in places],

@@ -37,6 +37,8 @@ HINTS_FROM = 10
 ZSTD_FROM = 7
 """The first version whose clients know zstd (KIP-110)."""
 
+BATCHES_PER_TURN = 200  # the broker gets a larger request in several messages, with other work in between
+
 MAGIC_AT, ATTRIBUTES_AT = 16, 22  # positions in the header of a batch
 
 _MOVED = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
@@ -69,7 +71,10 @@ async def produce(request: ProduceRequest, context: RequestContext) -> ProduceRe
                 batches[place] = ProduceBatch(partition, -1, Payload(data.records))
     acks = request.acks or 1  # also for acks=0 the broker must report errors to this function
     if batches:
-        context.tell(BROKER, Produce(context.number, acks, request.timeout_ms, [*batches.values()], kafka_client=True))
+        every = [*batches.values()]
+        for at in range(0, len(every), BATCHES_PER_TURN):
+            some = every[at : at + BATCHES_PER_TURN]
+            context.tell(BROKER, Produce(context.number, acks, request.timeout_ms, some, kafka_client=True))
         told = await _told(context, len(batches))
         answers.update((place, told[batch.partition]) for place, batch in batches.items())
     response = respond(request, batches, answers, context)

@@ -42,8 +42,8 @@ async def create_topics(request: CreateTopicsRequest, context: RequestContext) -
     results = {topic.name: _refused(topic, times[topic.name]) for topic in request.topics}
     making = [topic for topic in request.topics if results[topic.name] is None]
     outcomes = await forward(context, [partial(_make, topic, request) for topic in making])
-    for topic, outcome in zip(making, outcomes, strict=True):
-        results[topic.name] = _made(topic, outcome, context.view)
+    made = await context.in_slices(map(partial(_made, context.view), making, outcomes))
+    results.update((result.name, result) for result in made)
     return CreateTopicsResponse(topics=[result for result in results.values() if result is not None])
 
 
@@ -81,7 +81,7 @@ def _make(topic: CreatableTopic, request: CreateTopicsRequest, token: object) ->
     return AlterCluster(token, topic.name, wanted, max(request.timeout_ms, 0), led)
 
 
-def _made(topic: CreatableTopic, outcome: CommandOutcome, view: MetadataView) -> CreatableTopicResult:
+def _made(view: MetadataView, topic: CreatableTopic, outcome: CommandOutcome) -> CreatableTopicResult:
     """Describe the topic from the request, because after a validation it does not exist (KIP-525)."""
     if outcome.failure is not None:
         return _no(topic.name, *said(outcome.failure))

@@ -1,0 +1,136 @@
+"""No request keeps the other clients waiting, however many topics, partitions or records it concerns.
+
+Each served API gets a request for 2,000 topics with 4,000 partitions, on a simulated node with the real listener. The
+request is made from its generated class, so a new API is tested without a change here. The work of each input of the
+node is counted in function calls, and no clock is used.
+"""
+
+import sys
+from functools import cache, lru_cache
+from typing import get_args, get_origin, get_type_hints
+
+import pytest
+
+from barnabas.bench.kafka_connection import BY_NAME, Closed
+from barnabas.simulation.swarm import Shape
+from barnabas.storage.records.batch import Record, encode_batch
+from barnabas.transport.kafka.codec import messages
+from barnabas.transport.kafka.metadata_view import uuid_of
+from barnabas.transport.kafka.supported_apis import SERVED
+from barnabas.transport.kafka.wire import Schema
+from support.kafka_world import KafkaCluster
+
+pytestmark = pytest.mark.long
+
+MOST_CALLS = 400_000
+"""The work of one input: a tenth of a second. Reading a request, and a fetch, are not cut into slices."""
+
+TOPICS = [f"t{number}" for number in range(2_000)]
+NOW_MS = 1_700_000_000_000
+BATCH = encode_batch([Record(None, b"v", (), NOW_MS)])
+VALUES = {
+    "acks": -1, "count": 3, "group_id": "g", "max_bytes": 50 << 20, "member_id": "", "num_partitions": 2,
+    "partition_max_bytes": 1 << 20, "replication_factor": 1, "resource_type": 2, "timeout_ms": 60_000,
+    "timestamp": NOW_MS, "rebalance_timeout_ms": 60_000, "session_timeout_ms": 60_000, "offset": 1, "replicas": [1],
+    "configuration_keys": None, "replica_id": -1, "records": BATCH,
+}  # fmt: skip
+hints = cache(get_type_hints)
+NAMES = {"name", "topic", "resource_name", "topic_name"}
+INDEXES = {"index", "partition", "partition_index"}
+SPECIAL = {
+    "AlterConfigs": {"configs": [{"name": "retention.ms", "value": "86400000"}]},
+    "IncrementalAlterConfigs": {"configs": [{"name": "retention.ms", "value": "86400001"}]},
+    "CreateTopics": {"assignments": [], "configs": []},
+    "CreatePartitions": {"assignments": None},
+    "ConsumerGroupHeartbeat": {"member_id": "m", "topic_partitions": []},
+    "Fetch": {"forgotten_topics_data": []},
+}
+FIRST = ["FindCoordinator", "CreateTopics", "Produce", "OffsetCommit"]
+LAST = ["DeleteRecords", "CreatePartitions", "DeleteTopics"]
+WORKING = {*FIRST, *LAST, "Fetch", "ListOffsets", "Metadata", "DescribeConfigs", "AlterConfigs", "OffsetFetch"}
+"""APIs whose requests must succeed for every topic: a refusal would cost no work."""
+ORDER = [*FIRST, *(api for api in SERVED if api not in FIRST + LAST), *LAST]
+
+
+def build(kind, values, ids, topic=None, index=None):
+    """Return a structure whose outer lists have an element for each topic, and whose inner ones for each partition."""
+    fields = {}
+    for name, hint in hints(kind).items():
+        if name not in kind.__struct_fields__:
+            continue
+        listed = next((one for one in (hint, *get_args(hint)) if get_origin(one) is list), None)
+        element = listed and get_args(listed)[0]
+        if name in values:
+            fields[name] = [element(**one) for one in values[name]] if name == "configs" else values[name]
+        elif element is str and topic is None:
+            fields[name] = TOPICS
+        elif element is int and topic is not None:
+            fields[name] = [0, 1]
+        elif isinstance(element, type) and issubclass(element, Schema):
+            places = [(one, None) for one in TOPICS] if topic is None else [(topic, 0), (topic, 1)]
+            fields[name] = [build(element, values, ids, *place) for place in places]
+        elif name in NAMES and topic is not None:
+            fields[name] = topic
+        elif name == "topic_id" and topic is not None:
+            fields[name] = ids.get(topic, bytes(16))
+        elif name in INDEXES and index is not None:
+            fields[name] = index
+    return kind(**fields)
+
+
+def error_codes(value):
+    if isinstance(value, list):
+        for element in value:
+            yield from error_codes(element)
+    elif isinstance(value, Schema):
+        for name in value.__struct_fields__:
+            yield from [value.error_code] if name == "error_code" else error_codes(getattr(value, name))
+
+
+class Counted(KafkaCluster):
+    """One node. `most` is the largest number of calls that one of its inputs has made."""
+
+    def __init__(self):
+        super().__init__(shape=Shape(controllers=1, brokers=1, replication=1, min_insync=1))
+        self.most = 0
+        self.machines.start()
+        self.until(lambda: self.listener("b1").serving)
+        give = self.world.input
+
+        count = lru_cache(maxsize=0)(slice)  # counts its calls without running any Python code
+
+        def counted(host, action):
+            def run():
+                sys.setprofile(count)
+                try:
+                    action()
+                finally:
+                    sys.setprofile(None)
+
+            count.cache_clear()
+            give(host, run)
+            self.most = max(self.most, count.cache_info().misses // 2)  # each call returns too
+
+        self.world.input = counted
+
+    def ask(self, request):
+        """Return the response, and the largest work of an input until the node has come to rest."""
+        self.most = 0
+        with self.connect("b1") as client:
+            try:
+                response = client.ask(request)
+            except Closed:
+                response = None
+        self.run(300)
+        return response, self.most
+
+
+def test_a_request_for_all_topics_is_handled_in_slices():
+    cluster, work = Counted(), {}
+    view = cluster.listener("b1").core.state.view
+    for api in ORDER:
+        kind = get_type_hints(messages(BY_NAME[api]).read_request)["return"]
+        ids = {name: uuid_of(known.id) for name in TOPICS if api != "DeleteTopics" and (known := view.topic(name))}
+        response, work[api] = cluster.ask(build(kind, VALUES | SPECIAL.get(api, {}), ids))
+        assert api not in WORKING or set(error_codes(response)) == {0}, api
+    assert {api: calls for api, calls in work.items() if calls > MOST_CALLS} == {}
