@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from barnabas.actors.controller.admin_dispatch import dispatch_admin_request
+from barnabas.actors.controller.creations import Creations
 from barnabas.actors.controller.isr_changes import alter
 from barnabas.actors.controller.partition_elections import fence_changes, unfence_changes
 from barnabas.actors.controller.topics import create_internal
@@ -67,7 +68,7 @@ class Administered:
 
     def ask(self, request: AdminRequest) -> Message:
         """Return the reply without its offset, because a repeated answer has a later one."""
-        decision = dispatch_admin_request(self.image, request, self.ctx)
+        decision = dispatch_admin_request(self.image, request, Creations(self.image), self.ctx)
         if decision.records:
             self.image.apply(decision.records, self.image.end)
             self.check()
