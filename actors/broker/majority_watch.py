@@ -37,7 +37,7 @@ class MajorityWatch:
         """A second has passed."""
         if self._heard_at < 0:
             self._heard_at = ctx.wall
-        self._silent_ticks += 1
+        self._silent_ticks = 0 if ctx.time.frozen else self._silent_ticks + 1
         if self.lost_at < 0 and self._silent_ticks > self._patience + ctx.lateness.slack_ms // 1000:
             self.lost_at = self._heard_at
             cause = f"it has heard no active controller for {self._silent_ticks - 1} s"

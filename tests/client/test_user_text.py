@@ -45,7 +45,7 @@ OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
     *("cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
-    "transport/kafka/faults/",
+    *("transport/kafka/faults/", "transport/node_loop"),
     "simulation/scenarios/",
 )
 
