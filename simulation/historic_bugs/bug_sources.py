@@ -23,6 +23,14 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             " or state is None:",
         ),
     ),
+    "hold-back-for-ever": (
+        Change("actors.broker.refused_batches", "if ahead <= held:", "if ahead == held:"),
+        Change(
+            "actors.broker.refused_batches",
+            "self._first[key] = (first, until, ahead)",
+            "self._first[key] = (first, until, ahead if held < 0 else held)",
+        ),
+    ),
     "join-unchecked": (
         Change(
             "actors.replication.replica",

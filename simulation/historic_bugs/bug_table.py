@@ -231,4 +231,8 @@ BUGS = (
         "drop-requests-at-close", 0, "KAFKA-3703", "requests that have arrived are dropped when their client closes",
         ("K1",), kafka.a_script_writes_and_closes, kafka.KafkaStage, rare=True,
     ),
+    Bug(
+        "hold-back-for-ever", 0, "Barnabas, commit 98be0c9", "the guard against overtaking waits for a written batch",
+        ("L5",), kafka.a_new_leader_remembers_a_refusal, kafka.KafkaStage, rare=True,
+    ),
 )  # fmt: skip

@@ -2,7 +2,15 @@
 
 from __future__ import annotations
 
+from typing import cast
+
+from msgspec.structs import replace
+
+from ...actors.broker.broker import Broker
+from ...storage.log.log import Log
+from ...storage.records.batch import iter_headers, rebuild
 from ..run import Options
+from ..state_views import replicas_of
 from ..workload import Settings
 from ..workloads.kafka import RunScript
 from .replication import APART, ScenarioStage
@@ -31,3 +39,23 @@ def a_script_writes_and_closes(stage: KafkaStage) -> None:
     """The requests of a producer with acks=0 arrive together with the end of its connection."""
     stage.perform(RunScript("t0", 0, number=0, count=20))
     stage.wait(0.5)
+
+
+def a_new_leader_remembers_a_refusal(stage: KafkaStage) -> None:
+    """A follower did not know the topic when the first batch of a producer arrived, and held back the second one. The
+    leader has written both. Later the follower leads, and must not wait for these batches.
+    """
+    old = stage.leader
+    replica = replicas_of(stage.world.hosts[old])[stage.partition]
+    data = cast("Log", replica.log).read(0, 1 << 20, limit=replica.hw)
+    first = next(header for _, header in iter_headers(data) if header.producer_id >= 0)
+    second = replace(first, base_sequence=first.base_sequence + first.count)
+    for name in stage.others(old):
+        node = stage.world.hosts[name].node
+        assert node is not None, "the followers run"
+        refused = cast("Broker", node.actors["broker"]).writes.guard.without_topic
+        refused.refused(("t0", 0), rebuild(first, b"", 0), node.now)
+        refused.holds_back(("t0", 0), second, node.now)
+    stage.wait(1)
+    stage.lose(old)
+    stage.wait(1)
