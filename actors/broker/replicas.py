@@ -26,10 +26,10 @@ from typing import NamedTuple
 
 from ...storage.checkpoint import CLEANED, HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, read_offsets, write_offsets
 from ...storage.disk.interface import Disk, DiskFull, Generation, OutOfDescriptors, StorageError
+from ...storage.log.cache_budget import CacheBudget
 from ...storage.log.log import Log
 from ...storage.log.recovery import METADATA, Recovered, RecoverLog, topic_id_in
 from ...storage.log.settings import LogSettings
-from ...storage.log.tail_cache import TailBudget
 from ...storage.uuids import parse_uuid
 from ..events import broker as events
 from ..kernel import Context, JobDone, Millis
@@ -122,7 +122,7 @@ class Replicas:
         self.recovered_logs: dict[PartitionKey, Recovered] = {}
         self.unreadable: dict[PartitionKey, str] = {}  # directories that could not be read, with the reason
         self._read_errors: dict[PartitionKey, str] = {}  # errors of recovery jobs that `ensure` has not raised yet
-        self.tail_budget = TailBudget()
+        self.cache_budget = CacheBudget()
         self._jobs: set[str] = set()
         self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
@@ -257,7 +257,8 @@ class Replicas:
         if recovered is None:
             self._begin_anew(key, ctx.disk)
         log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)
-        log.chain.tail.budget = self.tail_budget
+        log.chain.indexes.clear()
+        log.chain.tail.budget = log.chain.indexes.budget = self.cache_budget
         log.cleaned = min(self._cleaned.get(key, 0), log.end)
         hw = self._watermarks.get(key, 0)
         replica = Replica(state.partition, topic.name, log, hw, min_insync, configs.max_message_bytes)
@@ -284,6 +285,7 @@ class Replicas:
         if replica is None:
             return
         replica.log.chain.tail.clear()
+        replica.log.chain.indexes.clear()
         key = _key(replica)
         gone = retired_name(directory_of(*key), DELETED, ctx.random)
         if ctx.disk.list(replica.log.directory):

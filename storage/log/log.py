@@ -480,7 +480,7 @@ class Log:
             chain.delete(len(chain.segments) - 1)
         segment = chain.segments[-1]
         size, chain.end = segment.size, min(segment.end, offset)
-        chain.loaded = deque(loaded for loaded in chain.loaded if loaded is not segment)
+        chain.indexes.forget([segment])
         self._resume(segment, offset, size)
         if segment.created is not None and segment.size < size:
             self.disk.truncate(segment.path, segment.size)

@@ -6,17 +6,15 @@ All parts of a `Log` work on the same chain. The chain knows none of them, and d
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections import deque
 from collections.abc import Sequence
 
 from ..disk.interface import Disk, DiskFull, Generation
+from .index_cache import IndexCache
 from .leader_epochs import LeaderEpochCache
 from .recovery import COMPACTION, EPOCH_CHECKPOINT, Recovered, encode_start
 from .segment import Segment, index_path, timeindex_path
 from .settings import LogSettings
 from .tail_cache import TailCache
-
-LOADED_INDEXES = 8  # the number of sealed segments whose indexes are in memory
 
 
 class SegmentChain:
@@ -35,7 +33,7 @@ class SegmentChain:
         self.tail = TailCache(settings.tail_cache_bytes)
         # The positions where reads ended: offset -> (base offset of the segment, position).
         self.cursors: dict[int, tuple[int, int]] = {}
-        self.loaded: deque[Segment] = deque()  # the sealed segments whose indexes are in memory
+        self.indexes = IndexCache()
 
     @property
     def compacted(self) -> bool:
@@ -99,11 +97,8 @@ class SegmentChain:
         """Load the indexes of a sealed segment. If too many are loaded, the oldest ones are dropped from memory."""
         if segment.index is None:
             segment.load(self.disk)
-            self.loaded.append(segment)
-            if len(self.loaded) > LOADED_INDEXES:
-                oldest = self.loaded.popleft()
-                if oldest is not self.segments[-1]:
-                    oldest.unload()
+            if segment is not self.segments[-1]:
+                self.indexes.add(segment)
 
     def save_index(self, segment: Segment, *, lazy: bool) -> bool:
         """Write the index entries that the files lack. Returns False if the disk has no space, which only makes later

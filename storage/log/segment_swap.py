@@ -22,7 +22,6 @@ Only one replacement runs at a time. Between "decided" and "emptied" the log del
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import deque
 from collections.abc import Sequence
 
 import msgspec
@@ -106,7 +105,7 @@ class SegmentSwapper:
                 chain.disk.delete(index)
             old.unload()
             old.index_saved = old.times_saved = 0
-        chain.loaded = deque(segment for segment in chain.loaded if segment not in swap.group)
+        chain.indexes.forget(swap.group)
         chain.cursors.clear()
         swap.generation = chain.disk.written
 

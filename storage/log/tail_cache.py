@@ -3,29 +3,9 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import OrderedDict
 
 from ..disk.interface import Buffer
-
-MAX_CACHED_BYTES = 64 << 20
-"""The bytes in the tail caches of all logs of a broker. Older records come from the page cache or the disk."""
-
-
-class TailBudget:
-    """The memory that several caches share. When it is used up, the cache with the oldest last write is emptied."""
-
-    def __init__(self, max_bytes: int = MAX_CACHED_BYTES) -> None:
-        self.bytes = 0
-        self._max_bytes = max_bytes
-        self._sizes: OrderedDict[TailCache, int] = OrderedDict()  # of caches with batches; the last written is last
-
-    def resized(self, cache: TailCache, size: int) -> None:
-        """Note the new size of a cache, and empty caches until all fit."""
-        self.bytes += size - self._sizes.pop(cache, 0)
-        if size:
-            self._sizes[cache] = size
-            while self.bytes > self._max_bytes:
-                next(iter(self._sizes)).clear()
+from .cache_budget import CacheBudget
 
 
 class TailCache:
@@ -35,7 +15,7 @@ class TailCache:
 
     def __init__(self, max_bytes: int) -> None:
         self.max_bytes = max_bytes
-        self.budget = TailBudget(max_bytes)  # the owner of several logs replaces it while the cache is empty
+        self.budget = CacheBudget(max_bytes)  # the owner of several logs replaces it while the cache is empty
         self.clear()
 
     def clear(self) -> None:

@@ -19,8 +19,8 @@ from barnabas.actors.replication.replica import Replica
 from barnabas.storage.checkpoint import HIGH_WATERMARKS, RECOVERY_POINTS, read_offsets
 from barnabas.storage.disk.interface import JobId, OutOfDescriptors, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.log.cache_budget import MAX_CACHED_BYTES
 from barnabas.storage.log.recovery import topic_id_in
-from barnabas.storage.log.tail_cache import MAX_CACHED_BYTES
 from barnabas.storage.uuids import parse_uuid
 from support.limits import at_limit
 from support.logs import P0, WALL_MS, batch, content
@@ -523,7 +523,7 @@ def test_a_log_that_begins_leaves_what_the_files_say_of_others() -> None:
     assert read_offsets(ctx.disk, RECOVERY_POINTS).offsets == {}
 
 
-@at_limit("tail_cache.MAX_CACHED_BYTES")
+@at_limit("cache_budget.MAX_CACHED_BYTES")
 def test_the_tail_caches_of_all_replicas_share_one_budget() -> None:
     ctx, metadata, data = Recording(), image(), batch("x" * 1_000_000)
     metadata.apply([PartitionCreated(Partition(P0.topic, index), [1], [1], 1) for index in range(1, 80)], metadata.end)
@@ -536,7 +536,7 @@ def test_the_tail_caches_of_all_replicas_share_one_budget() -> None:
     assert len(logs[0].read(0, 2 << 20, limit=1)) == len(data)
     for partition in metadata.partitions:
         replicas.delete(partition, ctx)
-    assert replicas.tail_budget.bytes == 0
+    assert replicas.cache_budget.bytes == 0
 
 
 def test_a_periodic_checkpoint_is_left_out_while_no_descriptor_is_free(monkeypatch) -> None:
