@@ -4,6 +4,9 @@ A producer has several batches in flight. Suppose that the leader refuses its fi
 because too few replicas are in sync, and that this reason is gone when the next batch arrives. The log does not know
 the producer yet, and would accept this batch as the producer's first. When the producer repeats the refused batch, the
 log would refuse it forever (KAFKA-15591).
+
+After an election the same can happen without any refusal: the first batch is still on its way to the old leader, and
+the Java client sends the next one to the new leader. Kafka accepts it. Here a new leader lets the producer repeat it.
 """
 
 from __future__ import annotations
@@ -11,6 +14,8 @@ from __future__ import annotations
 from collections.abc import Hashable
 from contextlib import suppress
 from typing import Generic, TypeVar
+
+from msgspec.structs import replace
 
 from ...storage.disk.interface import Buffer
 from ...storage.records.batch import MAX_SEQUENCE, BatchHeader, InvalidBatch, parse_header
@@ -52,6 +57,10 @@ class OvertakingGuard:
         if error in _PERHAPS_REPEATED:
             self._perhaps_repeated.refused(partition, data, now)
 
+    def await_first_batch(self, partition: Partition, header: BatchHeader, now: Millis) -> None:
+        """A new leader does not know this producer, whose batch with sequence 0 may be at the old leader."""
+        self._perhaps_repeated.expect(partition, replace(header, base_sequence=0), now)
+
     def check(self, partition: Partition, header: BatchHeader, now: Millis) -> ProducedBatch | None:
         """Return the refusal for a batch that would overtake an earlier one, or None. The log does not know its
         producer yet.
@@ -62,7 +71,7 @@ class OvertakingGuard:
             return ProducedBatch(partition, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, reason=reason)
         if self._perhaps_repeated.holds_back(partition, header, now):
             # Every client repeats after this error, and so shows whether it has given up the earlier batch.
-            reason = f"an earlier batch of producer {header.producer_id} was refused: repeat them in order"
+            reason = f"an earlier batch of producer {header.producer_id} is missing: repeat them in order"
             return ProducedBatch(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, reason=reason)
         return None
 
@@ -92,8 +101,15 @@ class RefusedBatches(Generic[Place]):
             header = parse_header(data)
         except InvalidBatch:
             return
-        if header.producer_id < 0 or self._before(place, header, now) is not None:
-            return
+        if header.producer_id >= 0 and self._before(place, header, now) is None:
+            self._remember(place, header, now)
+
+    def expect(self, place: Place, header: BatchHeader, now: Millis) -> None:
+        """Wait for a batch that has not arrived here, unless another one of its producer is awaited."""
+        if (place, header.producer_id, header.producer_epoch) not in self._first:
+            self._remember(place, header, now)
+
+    def _remember(self, place: Place, header: BatchHeader, now: Millis) -> None:
         key = (place, header.producer_id, header.producer_epoch)
         self._first.pop(key, None)
         self._first[key] = (header.base_sequence, Millis(now + REMEMBERED_MS), -1)

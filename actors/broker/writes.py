@@ -15,7 +15,6 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ...storage.disk.interface import Buffer, Disk, DiskFull
-from ...storage.log.log import Log
 from ...storage.log.producer_state import SequenceCheck, SequenceVerdict
 from ...storage.records.batch import BatchHeader, InvalidBatch, check_incoming
 from ..errors import ErrorCode
@@ -24,10 +23,10 @@ from ..messages.envelope import Partition
 from ..messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
-from ..replication.replica import Replica
+from ..replication.replica import PartitionLeaderRole, Replica
 from .batch_validation import InvalidRecords, validate_batch
 from .produce_purgatory import ProducePurgatory
-from .refused_batches import OvertakingGuard
+from .refused_batches import REMEMBERED_MS, OvertakingGuard
 from .served_partitions import ServedPartitions
 
 RESERVE_BYTES = 64 << 20
@@ -156,7 +155,7 @@ class Writes:
         settings = log.chain.settings
         try:
             header = check_incoming(data, min(replica.max_message_bytes, settings.max_batch_bytes))
-            first = self._known(log, header, request, partition, ctx)
+            first = self._known(leading, header, request, ctx)
             if first is None:  # a duplicate was valid when it was written, even if its timestamps are too old by now
                 validate_batch(
                     data, header, rules, wall, compacted=settings.compacted, kafka_client=request.kafka_client
@@ -200,17 +199,21 @@ class Writes:
         return None
 
     def _known(
-        self, log: Log, header: BatchHeader, request: Produce, partition: Partition, ctx: Context
+        self, leading: PartitionLeaderRole, header: BatchHeader, request: Produce, ctx: Context
     ) -> SequenceVerdict | ProducedBatch | None:
         """Check the sequence of a batch. Return None for a new batch, the first copy for a duplicate, or an error."""
         if header.producer_id < 0:
             return None
+        log, partition = leading.log, leading.partition
         producers = log.producers
         verdict = producers.check(header, log.chain.start, anywhere=request.kafka_client)
         if verdict.check is _NEW and header.producer_id in producers.states:
             return None
         match verdict.check:
             case SequenceCheck.NEW:
+                newly_elected = leading.epoch > 0 and ctx.now - leading.since < REMEMBERED_MS
+                if newly_elected and request.kafka_client and header.base_sequence > 0:
+                    self.guard.await_first_batch(partition, header, ctx.now)
                 return self.guard.check(partition, header, ctx.now)
             case SequenceCheck.DUPLICATE:
                 return verdict

@@ -78,3 +78,15 @@ def test_after_a_batch_that_is_too_large_the_producer_decides_what_comes_first(r
     assert producer.send(repeated) == {ErrorCode.NONE}
     [log] = cluster.logs()
     assert [header.base_sequence for _, header in iter_headers(log)] == list(repeated)
+
+
+@pytest.mark.parametrize("first", [0, 57])
+def test_a_batch_at_a_new_leader_does_not_overtake_those_that_are_still_at_the_old_one(first):
+    """From 57 on: the producer has counted on in a topic that was deleted and created again."""
+    cluster = Cluster(shape=Shape(combined=False)).begin()
+    cluster.lead_from(cluster.followers()[0])
+    producer, window = KafkaProducer(cluster), range(first, first + 5)
+    assert producer.send(window[3:]) == {ErrorCode.NOT_LEADER_OR_FOLLOWER}
+    assert producer.send(window) == {ErrorCode.NONE}
+    [log] = cluster.logs()
+    assert [header.base_sequence for _, header in iter_headers(log)] == list(window)
