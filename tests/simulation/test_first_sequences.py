@@ -86,7 +86,8 @@ def test_a_batch_at_a_new_leader_does_not_overtake_those_that_are_still_at_the_o
     cluster = Cluster(shape=Shape(combined=False)).begin()
     cluster.lead_from(cluster.followers()[0])
     producer, window = KafkaProducer(cluster), range(first, first + 5)
-    assert producer.send(window[3:]) == {ErrorCode.NOT_LEADER_OR_FOLLOWER}
+    assert producer.send(window[3:4]) == {ErrorCode.NOT_LEADER_OR_FOLLOWER}
+    assert producer.send(window[4:]) == {ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER}
     assert producer.send(window) == {ErrorCode.NONE}
     [log] = cluster.logs()
     assert [header.base_sequence for _, header in iter_headers(log)] == list(window)
