@@ -44,12 +44,17 @@ class Routes:
     def __len__(self) -> int:
         return len(self._by_id)
 
-    def origin(self, label: zmq.Frame) -> str:
-        """Return the origin of a request, for the reply."""
+    def origin(self, label: zmq.Frame) -> str | None:
+        """Return the origin of a request, for the reply. Return None if ZeroMQ names no descriptor, so that the end of
+        the route could not be noticed: the peer speaks ZMTP 1.0 or 2.0, or had gone before it was accepted.
+        """
         routing_id = label.bytes
         route = self._by_id.get(routing_id)
         if route is None:
-            descriptor = int(label.get(zmq.SRCFD))
+            try:
+                descriptor = int(label.get(zmq.SRCFD))
+            except zmq.ZMQError:
+                return None
             route = self._by_id[routing_id] = _Route("@" + routing_id.hex(), descriptor)
             self._by_descriptor.setdefault(descriptor, []).append(routing_id)
         return route.origin

@@ -256,8 +256,13 @@ class Sockets:
         if line is self._subscriber:
             return self._broadcast(label.bytes, envelope)
         assert self._routes is not None, "a message from a ROUTER has routes"
+        origin = self._routes.origin(label)
+        if origin is None:
+            self.counters.malformed += 1
+            self._listener.undecodable(self._origin(line, label), ProtocolError("its sender made no ZMTP 3 handshake"))
+            return None
         self.counters.received += 1
-        return (envelope, self._routes.origin(label))
+        return (envelope, origin)
 
     def settle(self) -> bool:
         """Check all sockets that were used since the last call. Return whether there may be messages to `receive`."""
@@ -354,7 +359,8 @@ class Sockets:
             self._listener.another_version(line.peer.endpoint, error)
         elif self._routes is not None and line is self._router:
             assert label is not None, "only a DEALER's messages have no label"
-            self._reply(self._routes.origin(label), REFUSAL, size_of(REFUSAL))
+            if (origin := self._routes.origin(label)) is not None:
+                self._reply(origin, REFUSAL, size_of(REFUSAL))
             self._listener.another_version("", error)
 
     def _origin(self, line: _Line, label: zmq.Frame | None) -> str:

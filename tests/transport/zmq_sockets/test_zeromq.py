@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from queue import Queue
 
 import pytest
 import zmq
@@ -263,6 +264,19 @@ def test_bytes_that_are_no_zeromq_do_no_harm(data: bytes) -> None:
         assert still_serves(server, client)
         for one in silent:
             one.close()
+        assert still_serves(server, client)
+
+
+@pytest.mark.undecodable
+def test_messages_of_a_connection_without_a_known_descriptor_are_dropped() -> None:
+    logged: Queue[str] = Queue()
+    with start(bind=ANY_PORT, log=logged.put) as server, start() as client:
+        with socket.create_connection(("127.0.0.1", int(server.endpoint.rpartition(":")[2]))) as peer:
+            for frame in (b"", GOOD.replace(VERSION.encode(), b"9.9.9", 1), GOOD):  # ZMTP 1.0 begins with an identity
+                peer.sendall(bytes([len(frame) + 1, 0]) + frame)
+            while "handshake" not in logged.get(timeout=LIMIT):
+                pass
+        assert malformed(server) == 2
         assert still_serves(server, client)
 
 
