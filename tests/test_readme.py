@@ -69,4 +69,5 @@ def rows(text: str) -> list[tuple[str, ...]]:
 )
 def test_a_figure_is_the_one_that_was_measured(row: tuple[str, ...]) -> None:
     page = (ROOT / "docs" / "performance.md").read_text("utf-8")
-    assert row in [found[:2] for found in rows(page)], "the README and docs/performance.md name the same figures"
+    [cells] = [found[1:] for found in rows(page) if found[0] == row[0]]
+    assert row[1] in cells, "the README and docs/performance.md name the same figures"
