@@ -29,7 +29,7 @@ one JSON object per line. `barnabas events` shows the events of all nodes in the
 | `time` | the node's wall clock, UTC, with milliseconds |
 | `ms` | the same in milliseconds since 1970 |
 | `node` | the node that wrote the event |
-| `actor` | the actor that wrote it: `controller`, `broker`, `groups`, `producer`, `consumer` or `time` |
+| `actor` | who wrote it: `controller`, `broker`, `groups`, `producer`, `consumer`, `time`, or `node` itself |
 | `event` | the name of the event, as on this page |
 | `fields` | the fields that this page lists for the event |
 | `sentence` | what happened, for people |

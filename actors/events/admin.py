@@ -77,7 +77,9 @@ class TopicRefused(Event, frozen=True):
 
 
 class UncleanElection(Event, frozen=True):
-    """An administrator made a replica the leader that may lack committed records."""
+    """A replica that may lack committed records became the leader: an administrator asked for it, or the topic has
+    `unclean.leader.election.enable`.
+    """
 
     partition: str
     leader: int
