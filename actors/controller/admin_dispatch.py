@@ -24,7 +24,7 @@ from .creations import Creations, unified
 from .decommissions import drain, remove
 from .elect_leaders import elect
 from .reassignments import list_reassignments, reassign
-from .topics import create, delete, delete_all, grow
+from .topics import create, delete, grow
 from .write_queue import ControllerResult, Subject
 
 
@@ -39,10 +39,8 @@ def _rule(image: MetadataImage, request: AdminRequest, creations: Creations, ctx
     match request:
         case CreateTopic():
             return create(image, request, creations, ctx)
-        case DeleteTopic():
+        case DeleteTopic() | DeleteTopics():
             return delete(image, request)
-        case DeleteTopics():
-            return delete_all(image, request)
         case CreatePartitions():
             return grow(image, request, creations)
         case AlterConfigs():

@@ -74,26 +74,30 @@ def grow(image: MetadataImage, request: CreatePartitions, creations: Creations) 
     return AdminResult(created, "a client added partitions", topic.id, tried=request.validate_only)
 
 
-def delete(image: MetadataImage, request: DeleteTopic) -> AdminResult:
-    """Delete a topic. Its id is never used again, so a broker that still has its records knows that they can be
-    deleted. Raises `AdminRequestRefused`.
+def delete(image: MetadataImage, request: DeleteTopic | DeleteTopics) -> AdminResult:
+    """Delete all topics of the request with one write to the metadata log, or none. Raises `AdminRequestRefused`.
+
+    A topic's id is never used again, so a broker that still has its records knows that they can be deleted.
     """
-    by_id = request.topic_id and not request.name
-    topic = image.topics.get(request.topic_id) if by_id else topic_named(image, request.name)
-    if topic is None:
-        raise AdminRequestRefused(ErrorCode.UNKNOWN_TOPIC_ID, f"There is no topic with the id {request.topic_id!r}.")
-    if topic.name in INTERNAL_TOPICS:
-        reason = f"{topic.name} is an internal topic, which the cluster needs: it cannot be deleted."
-        raise AdminRequestRefused(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
-    return AdminResult([TopicDeleted(topic.id)], "a client deleted it", topic.id)
+    if isinstance(request, DeleteTopic):
+        by_id = request.topic_id and not request.name
+        topic_id = request.topic_id if by_id else topic_named(image, request.name).id
+        return _delete(image, [topic_id])._replace(topic_id=topic_id)
+    try:
+        return _delete(image, request.topics)
+    except AdminRequestRefused as refused:  # the error of one topic is not that of the others
+        raise AdminRequestRefused(ErrorCode.INVALID_REQUEST, refused.reason) from refused
 
 
-def delete_all(image: MetadataImage, request: DeleteTopics) -> AdminResult:
-    """Delete several topics with one write to the metadata log. Raises `AdminRequestRefused`."""
-    for topic_id in request.topics:
-        if topic_id not in image.topics or image.topics[topic_id].name in INTERNAL_TOPICS:
-            raise AdminRequestRefused(ErrorCode.INVALID_REQUEST, f"The topic {topic_id!r} is unknown or internal.")
-    return AdminResult([TopicDeleted(topic_id) for topic_id in dict.fromkeys(request.topics)], "a client deleted it")
+def _delete(image: MetadataImage, topic_ids: list[TopicId]) -> AdminResult:
+    for topic_id in topic_ids:
+        topic = image.topics.get(topic_id)
+        if topic is None:
+            raise AdminRequestRefused(ErrorCode.UNKNOWN_TOPIC_ID, f"There is no topic with the id {topic_id!r}.")
+        if topic.name in INTERNAL_TOPICS:
+            reason = f"{topic.name} is an internal topic, which the cluster needs: it cannot be deleted."
+            raise AdminRequestRefused(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
+    return AdminResult([TopicDeleted(topic_id) for topic_id in dict.fromkeys(topic_ids)], "a client deleted it")
 
 
 def create_internal(
