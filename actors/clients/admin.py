@@ -26,7 +26,6 @@ other brokers, and prefers the answer of one that has a majority.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from operator import attrgetter
 from typing import Protocol
 
@@ -36,8 +35,6 @@ from ..messages.admin import (
     AdminDone,
     AdminRequest,
     ConfigsDescribed,
-    CreateTopic,
-    DeleteTopic,
     LogsDescribed,
     PartitionsDone,
     ReassignmentsListed,
@@ -56,10 +53,8 @@ from .commands import (
     AskCoordinator,
     Close,
     DescribeCluster,
-    DropTopic,
     Failure,
     LookUp,
-    MakeTopic,
     QueryBroker,
     RemoveRecords,
     Why,
@@ -84,20 +79,8 @@ _NO_SUCH_TOPIC = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_
 class AdminCallbacks(Protocol):
     """Receives the outcomes: one per token. None of these methods may raise."""
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        """The topic was created and has leaders, or it was deleted."""
-        ...
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        """Records were deleted. `starts` has the new log start offset of each partition."""
-        ...
-
-    def described(self, token: object, description: Described) -> None:
-        """The answer to `DescribeCluster`."""
-        ...
-
     def answered(self, token: object, answer: Message) -> None:
-        """The answer to any other command, without an error."""
+        """The answer to a command, without an error."""
         ...
 
     def failed(self, token: object, failure: Failure) -> None:
@@ -115,8 +98,14 @@ class OffsetsLookedUp(Message, frozen=True):
     found: dict[tuple[str, int], tuple[int, int]]
 
 
-class _LookedUp:
-    """Passes the outcomes of offset lookups on to the admin's callback object."""
+class RecordsRemoved(Message, frozen=True):
+    """Local message: the answer to `RemoveRecords`, with the new log start offset of each partition."""
+
+    starts: dict[int, int]
+
+
+class _LocalAnswers:
+    """Passes the outcomes of offset lookups and of deletions of records on to the admin's callbacks, as messages."""
 
     def __init__(self, callbacks: AdminCallbacks) -> None:
         self._callbacks = callbacks
@@ -126,6 +115,11 @@ class _LookedUp:
 
     def lookup_failed(self, token: object, failure: Failure) -> None:
         self._callbacks.failed(token, failure)
+
+    def deleted(self, token: object, starts: dict[int, int]) -> None:
+        self._callbacks.answered(token, RecordsRemoved(starts))
+
+    failed = lookup_failed
 
 
 class AdminDue(Timer, frozen=True):
@@ -155,9 +149,7 @@ class _Asked:
         "unconfirmed",
     )
 
-    def __init__(
-        self, command: MakeTopic | DropTopic | AlterCluster | DescribeCluster | QueryBroker, deadline: Millis
-    ) -> None:
+    def __init__(self, command: AlterCluster | DescribeCluster | QueryBroker, deadline: Millis) -> None:
         self.command = command
         self.deadline = deadline
         self.attempt = 0
@@ -174,12 +166,12 @@ class _Asked:
 class AdminActor(Actor):
     """An admin client: creates, changes, deletes and describes the resources of a cluster."""
 
-    def __init__(self, bootstrap: Sequence[str], callbacks: AdminCallbacks) -> None:
-        self.leadership = LeadershipCache(bootstrap)
+    def __init__(self, leadership: LeadershipCache, callbacks: AdminCallbacks) -> None:
+        self.leadership = leadership
         self._callbacks = callbacks
         self._lookup = OffsetLookup(self.leadership, ANSWER_MS)
-        self._lookups = OffsetQueries(self._lookup, _LookedUp(callbacks), UNKNOWN_MS)
-        self._deletions = DeletionRequests(self.leadership, self._lookup, callbacks)
+        self._lookups = OffsetQueries(self._lookup, _LocalAnswers(callbacks), UNKNOWN_MS)
+        self._deletions = DeletionRequests(self.leadership, self._lookup, _LocalAnswers(callbacks))
         self._groups = CoordinatorRequests(self.leadership, callbacks)
         self._pending: dict[int, _Asked] = {}
         self._granted_topics: list[int] = []  # the ids of requests for whose leaders the client has not asked yet
@@ -195,7 +187,7 @@ class AdminActor(Actor):
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
-            case MakeTopic() | DropTopic() | AlterCluster() | DescribeCluster() | QueryBroker():
+            case AlterCluster() | DescribeCluster() | QueryBroker():
                 self._next_id += 1
                 self._pending[self._next_id] = _Asked(message, Millis(ctx.now + message.timeout_ms))
                 self._ask(self._next_id, ctx)
@@ -289,7 +281,7 @@ class AdminActor(Actor):
         asked.attempt += 1
         asked.sent = True
         asked.awaited_node = to
-        request = _request(command, request_id, ctx)
+        request = command.request(request_id, ctx.incarnation)
         asked.probing = request.since_level > ctx.levels.of(node_of(to))
         ctx.send(to, Describe(request_id, []) if asked.probing else request)
         self._again(request_id, ANSWER_MS, ctx)
@@ -339,7 +331,7 @@ class AdminActor(Actor):
             return
         if not isinstance(asked.command, DescribeCluster | QueryBroker):
             if asked.probing and sender == asked.awaited_node:
-                self._on_probed(sender, _request(asked.command, answer.id, ctx), ctx)
+                self._on_probed(sender, asked.command.request(answer.id, ctx.incarnation), ctx)
             return
         if isinstance(answer, Described) and asked.unconfirmed is None:
             asked.majority_lost_at = answer.majority_lost_at
@@ -380,10 +372,7 @@ class AdminActor(Actor):
     def _deliver(self, answer: _Answer, ctx: Context) -> None:
         asked = self._pending[answer.id]
         self._over(answer.id, ctx)
-        if isinstance(answer, Described):
-            self._callbacks.described(asked.command.token, answer)
-        else:
-            self._callbacks.answered(asked.command.token, answer)
+        self._callbacks.answered(asked.command.token, answer)
 
     def _on_done(self, sender: Address, message: AdminDone | PartitionsDone, ctx: Context) -> None:
         asked = self._pending.get(message.id)
@@ -397,7 +386,7 @@ class AdminActor(Actor):
                 asked.awaited_node = None
                 self._put_off(message, sender, asked, ctx)
         else:
-            sentence = message.reason or f"{_of(asked.command)}: {message.error.name}"
+            sentence = message.reason or f"{asked.command.of}: {message.error.name}"
             why = Why.UNKNOWN_TOPIC if message.error in _NO_SUCH_TOPIC else Why.REFUSED
             self._fail(message.id, Failure(why, sentence, message.error), ctx)
 
@@ -416,11 +405,10 @@ class AdminActor(Actor):
         self,
         message: AdminDone | PartitionsDone,
         asked: _Asked,
-        command: MakeTopic | DropTopic | AlterCluster,
+        command: AlterCluster,
         ctx: Context,
     ) -> None:
-        waits = isinstance(command, MakeTopic) or (isinstance(command, AlterCluster) and command.partitions > 0)
-        if waits and isinstance(message, AdminDone):
+        if command.partitions > 0 and isinstance(message, AdminDone):
             asked.changed_topic, asked.done = message.topic_id, message
             self._again(message.id, AGAIN_MS, ctx)
             if not self._granted_topics:
@@ -428,15 +416,12 @@ class AdminActor(Actor):
             self._granted_topics.append(message.id)
             return
         self._over(message.id, ctx)
-        if isinstance(command, AlterCluster):
-            self._callbacks.answered(command.token, message)
-        elif isinstance(message, AdminDone):
-            self._callbacks.done(command.token, message.topic_id)
+        self._callbacks.answered(command.token, message)
 
     def _want_leaders(self, ctx: Context) -> None:
         granted, self._granted_topics = self._granted_topics, []
         commands = [self._pending[request_id].command for request_id in granted if request_id in self._pending]
-        self.leadership.want_all([_of(one) for one in commands if isinstance(one, MakeTopic | AlterCluster)], ctx)
+        self.leadership.want_all([one.of for one in commands if isinstance(one, AlterCluster)], ctx)
         self._look_for_leaders(ctx)
 
     def _look_for_leaders(self, ctx: Context) -> None:
@@ -445,19 +430,13 @@ class AdminActor(Actor):
             if (
                 asked.done is None
                 or isinstance(command, DescribeCluster | QueryBroker)
-                or not self.leadership.has_all_leaders(_of(command))
+                or not self.leadership.has_all_leaders(command.of)
             ):
                 continue
-            topic = self.leadership.topics[_of(command)]
-            if topic.id != asked.changed_topic or (
-                isinstance(command, AlterCluster) and topic.partitions < command.partitions
-            ):
-                continue
-            self._over(request_id, ctx)
-            if isinstance(command, AlterCluster):
+            topic = self.leadership.topics[command.of]
+            if topic.id == asked.changed_topic and topic.partitions >= command.partitions:
+                self._over(request_id, ctx)
                 self._callbacks.answered(command.token, asked.done)
-            else:
-                self._callbacks.done(command.token, topic.id)
 
     # --- Outcomes ---
 
@@ -465,7 +444,7 @@ class AdminActor(Actor):
         asked = self._pending.pop(request_id)
         ctx.cancel_timer(AdminDue(request_id))
         if asked.changed_topic is not None and not isinstance(asked.command, DescribeCluster | QueryBroker):
-            self.leadership.unwant(_of(asked.command))
+            self.leadership.unwant(asked.command.of)
 
     def _fail(self, request_id: int, failure: Failure, ctx: Context) -> None:
         token = self._pending[request_id].command.token
@@ -481,9 +460,9 @@ class AdminActor(Actor):
         if isinstance(command, DescribeCluster | QueryBroker) or not asked.sent:
             return Failure(Why.TIMED_OUT, "the cluster did not answer in time: try again")
         if asked.changed_topic is not None:
-            sentence = f"{_of(command)} was created, but not every partition has a leader yet: are enough brokers up?"
+            sentence = f"{command.of} was created, but not every partition has a leader yet: are enough brokers up?"
             return Failure(Why.TIMED_OUT, sentence)
-        sentence = f"no controller answered in time, so {_of(command)} may have changed or not: check it first"
+        sentence = f"no controller answered in time, so {command.of} may have changed or not: check it first"
         return Failure(Why.UNKNOWN_OUTCOME, sentence)
 
 
@@ -512,18 +491,3 @@ def _lacks_topic(command: DescribeCluster | QueryBroker, answer: _Answer) -> boo
     if isinstance(command, DescribeCluster) and isinstance(answer, Described):
         return not {topic.name for topic in answer.topics}.issuperset(command.names or ())
     return isinstance(answer, ConfigsDescribed) and any(found.error in _NO_SUCH_TOPIC for found in answer.resources)
-
-
-def _of(command: MakeTopic | DropTopic | AlterCluster) -> str:
-    """The name of the topic or other resource that the command changes."""
-    return command.of if isinstance(command, AlterCluster) else command.name
-
-
-def _request(command: MakeTopic | DropTopic | AlterCluster, request_id: int, ctx: Context) -> AdminRequest:
-    match command:
-        case MakeTopic(name=name, partitions=partitions, replication=replication):
-            return CreateTopic(request_id, ctx.incarnation, name, partitions, replication, command.configs or {})
-        case DropTopic(name=name):
-            return DeleteTopic(request_id, ctx.incarnation, name)
-        case AlterCluster(request=request):
-            return request(request_id, ctx.incarnation)

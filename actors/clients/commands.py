@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from enum import Enum
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from ..errors import ErrorCode
 from ..kernel import Incarnation, Message
-from ..messages.admin import AdminRequest
+from ..messages.admin import AdminRequest, CreateTopic
 from ..messages.groups import GroupRequest
 from .record_columns import RecordColumns
 
@@ -216,25 +217,6 @@ class LookUp(ClientCommand, frozen=True):
 # --- To an admin --------------------------------------------------------------------------------------------------
 
 
-class MakeTopic(ClientCommand, frozen=True):
-    """Create a topic and wait until each partition has a leader."""
-
-    token: object
-    name: str
-    partitions: int = -1
-    replication: int = -1
-    configs: dict[str, str] | None = None  # None: the defaults
-    timeout_ms: int = 30_000
-
-
-class DropTopic(ClientCommand, frozen=True):
-    """Delete a topic with all its records."""
-
-    token: object
-    name: str
-    timeout_ms: int = 30_000
-
-
 class RemoveRecords(ClientCommand, frozen=True):
     """Delete the records of a topic below an offset per partition. LATEST deletes all that are committed now."""
 
@@ -248,7 +230,8 @@ class AlterCluster(ClientCommand, frozen=True):
     """Let the active controller change something.
 
     `request` builds the request from its id and the client's incarnation. `of` names the changed resource in messages
-    to users. If `partitions` is given, the command is complete when that many partitions of topic `of` have leaders.
+    to users. If `partitions` is given, the command is complete when topic `of` has at least that many partitions, and
+    all have leaders.
     """
 
     token: object
@@ -256,6 +239,20 @@ class AlterCluster(ClientCommand, frozen=True):
     request: Callable[[int, Incarnation], AdminRequest]
     timeout_ms: int = 30_000
     partitions: int = 0
+
+    @classmethod
+    def create_topic(
+        cls,
+        token: object,
+        name: str,
+        partitions: int,
+        replication: int,
+        configs: dict[str, str],
+        timeout_ms: int = 30_000,
+    ) -> AlterCluster:
+        """Return the command that creates a topic, and is complete when each partition has a leader."""
+        request = partial(CreateTopic, name=name, partitions=partitions, replication=replication, configs=configs)
+        return cls(token, name, request, timeout_ms, partitions=1)
 
 
 class QueryBroker(ClientCommand, frozen=True):

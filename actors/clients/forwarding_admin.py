@@ -25,8 +25,7 @@ class ForwardingAdmin(AdminActor):
     """An `AdminActor` that starts with its first command. `endpoint` is that of its own node."""
 
     def __init__(self, endpoint: str, callbacks: AdminCallbacks) -> None:
-        super().__init__([endpoint], callbacks)
-        self.leadership = _OwnBroker([endpoint])
+        super().__init__(_OwnBroker([endpoint]), callbacks)
         self._awake = False
 
     def on_start(self, ctx: Context) -> None:

@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
-from ...actors.clients.admin import AdminActor
+from ...actors.clients.admin import AdminActor, RecordsRemoved
 from ...actors.clients.commands import (
     AlterCluster,
     DescribeCluster,
-    DropTopic,
     Failure,
-    MakeTopic,
     QueryBroker,
     RemoveRecords,
 )
+from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import (
     MAX_PER_REQUEST,
+    AdminDone,
     AdminRequest,
     AlterConfigs,
     ConfigChange,
@@ -28,6 +28,7 @@ from ...actors.messages.admin import (
     ConfigResource,
     ConfigsDescribed,
     CreatePartitions,
+    DeleteTopic,
     DescribeConfigs,
     DescribeLogs,
     DrainBroker,
@@ -62,18 +63,6 @@ class _Outlet:
     def __init__(self) -> None:
         self.end = Reply()
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        assert isinstance(token, Reply)
-        token.set(topic_id)
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        assert isinstance(token, Reply)
-        token.set(starts)
-
-    def described(self, token: object, description: Described) -> None:
-        assert isinstance(token, Reply)
-        token.set(description)
-
     def answered(self, token: object, answer: Message) -> None:
         assert isinstance(token, Reply)
         token.set(answer)
@@ -94,17 +83,21 @@ class AdminCore(ClientCore):
     def __init__(self, bootstrap: str | Sequence[str], *, runtime: Runtime | None = None) -> None:
         places = endpoints(bootstrap)
         callbacks = _Outlet()
-        self._open(ForkGuard("admin client"), runtime, callbacks.end, lambda: AdminActor(places, callbacks))
+        self._open(
+            ForkGuard("admin client"), runtime, callbacks.end, lambda: AdminActor(LeadershipCache(places), callbacks)
+        )
 
     def _create(
         self, name: str, partitions: int, replication: int, configs: Mapping[str, ConfigValue] | None, timeout: float
     ) -> PendingRequest[TopicId]:
-        given = config_texts(configs) or None
+        given = config_texts(configs)
         ms = int(timeout * 1000)
-        return self._ask(lambda reply: MakeTopic(reply, name, partitions, replication, given, ms), timeout, _topic_id)
+        return self._ask(
+            lambda reply: AlterCluster.create_topic(reply, name, partitions, replication, given, ms), timeout, _topic_id
+        )
 
-    def _delete(self, name: str, timeout: float) -> PendingRequest[TopicId]:
-        return self._ask(lambda reply: DropTopic(reply, name, int(timeout * 1000)), timeout, _topic_id)
+    def _delete(self, name: str, timeout: float) -> PendingRequest[None]:
+        return self._change(name, lambda n, me: DeleteTopic(n, me, name), timeout)
 
     def _delete_records(
         self, topic: str, offsets: Mapping[int, int | None], timeout: float
@@ -268,13 +261,13 @@ def in_parts(
 
 
 def _topic_id(answer: object) -> TopicId:
-    assert isinstance(answer, str), "a topic id is a string"
-    return TopicId(answer)
+    assert isinstance(answer, AdminDone), "CreateTopic is answered with AdminDone"
+    return answer.topic_id
 
 
 def _starts(answer: object) -> dict[int, int]:
-    assert isinstance(answer, dict), "a deletion of records has one result for each partition"
-    return answer
+    assert isinstance(answer, RecordsRemoved), "RemoveRecords is answered with RecordsRemoved"
+    return answer.starts
 
 
 def _description(answer: object) -> Described:

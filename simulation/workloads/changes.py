@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import AlterCluster, Failure, Why
+from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
 from ...actors.messages.admin import (
@@ -32,8 +33,7 @@ from ...actors.messages.admin import (
     PartitionTarget,
     Reassign,
 )
-from ...actors.messages.describe_cluster import Described
-from ...actors.messages.envelope import Partition, TopicId
+from ...actors.messages.envelope import Partition
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...actors.metadata.broker_configs import LEADER_BALANCE_EVERY, LEADER_IMBALANCE
 from ...actors.metadata.image import MetadataImage
@@ -163,7 +163,7 @@ class ChangesWorkload(Workload):
         self._unsure: set[Place] = set()
         # the last requested replicas of each partition; None: unknown
         self._intended: dict[Place, list[int] | None] = {}
-        self.host(HOST, "admin", AdminActor(run.machines.brokers, self), [TOPIC_LEADERSHIP])
+        self.host(HOST, "admin", AdminActor(LeadershipCache(run.machines.brokers), self), [TOPIC_LEADERSHIP])
         self.clients = [HOST]
 
     # --- Phases ---
@@ -338,15 +338,6 @@ class ChangesWorkload(Workload):
         # INVALID_PARTITIONS: an earlier request has already added the partitions
         if asked.kind == "grow" and outcome in ("done", "INVALID_PARTITIONS"):
             self.run.workload.grown(asked.topic, asked.partitions)
-
-    def done(self, token: object, topic_id: TopicId) -> None:
-        """Never called: this workload does not need this response."""
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        """Never called: this workload does not need this response."""
-
-    def described(self, token: object, description: Described) -> None:
-        """Never called: this workload does not need this response."""
 
     def closed(self) -> None:
         """Never called: this workload does not need this response."""

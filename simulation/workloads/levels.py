@@ -11,11 +11,10 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import AlterCluster, Failure
+from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.kernel import Message
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import RaiseLevel
-from ...actors.messages.describe_cluster import Described
-from ...actors.messages.envelope import TopicId
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ..swarm import Shape
 from ..workload import Command, Settings, Workload
@@ -71,7 +70,7 @@ class LevelsWorkload(Workload):
         for name in run.machines.names:
             if self.chance.random() < float(settings["old_share"]):
                 self.world.hosts[name].highest_level = 1
-        self.host(HOST, "admin", AdminActor(run.machines.brokers, self), [TOPIC_LEADERSHIP])
+        self.host(HOST, "admin", AdminActor(LeadershipCache(run.machines.brokers), self), [TOPIC_LEADERSHIP])
         self.clients = [HOST]
 
     def begin(self) -> None:
@@ -106,15 +105,6 @@ class LevelsWorkload(Workload):
     def failed(self, token: object, failure: Failure) -> None:
         self.pending -= 1
         self.failures[failure.error.name] = self.failures.get(failure.error.name, 0) + 1
-
-    def done(self, token: object, topic_id: TopicId) -> None:
-        """Never called: this workload does not need this response."""
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        """Never called: this workload does not need this response."""
-
-    def described(self, token: object, description: Described) -> None:
-        """Never called: this workload does not need this response."""
 
     def closed(self) -> None:
         """Never called: this workload does not need this response."""

@@ -22,21 +22,19 @@ from ...actors.clients.commands import (
     ChunksConsumed,
     Failure,
     LookUp,
-    MakeTopic,
     SendRecords,
     Start,
     Why,
 )
 from ...actors.clients.consumer import ConsumerActor
 from ...actors.clients.consumer_callbacks import Chunk, ConsumerSettings
+from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Actor, Incarnation, Message, Millis
 from ...actors.messages.admin import ElectLeaders
 from ...actors.messages.consume import EARLIEST, LATEST
-from ...actors.messages.describe_cluster import Described
-from ...actors.messages.envelope import TopicId
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...storage.records.batch import Record
 from ..history import Op, Outcome
@@ -199,17 +197,9 @@ class _AdminOutlet:
     def __init__(self, workload: LogWorkload) -> None:
         self._workload = workload
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        self._workload.made(str(token))
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        pass
-
-    def described(self, token: object, description: Described) -> None:
-        pass
-
     def answered(self, token: object, answer: Message) -> None:
-        pass
+        if token != ELECTION:
+            self._workload.made(str(token))
 
     def failed(self, token: object, failure: Failure) -> None:
         # An earlier request has created the topic, but its response was lost.
@@ -249,7 +239,7 @@ class LogWorkload(Workload):
         # the last acknowledged offset of each partition, in the first `_counted` operations of the history
         self._acknowledged: dict[str, int] = {}
         self._counted = 0
-        self.host("admin", "admin", AdminActor(self.bootstrap, _AdminOutlet(self)), [TOPIC_LEADERSHIP])
+        self.host("admin", "admin", AdminActor(LeadershipCache(self.bootstrap), _AdminOutlet(self)), [TOPIC_LEADERSHIP])
         for place, name in enumerate(self.producers):
             acks = -1 if place < shape.producers else (place + 1) % 2
             self._producer(name, acks, run.kafka.replacing(name))
@@ -347,7 +337,7 @@ class LogWorkload(Workload):
             "segment.bytes": str(shape.segment_bytes),
             "retention.ms": "-1",  # do not delete old records, because clocks jump by years
         }
-        command = MakeTopic(name, name, shape.partitions, shape.replication, configs, timeout_ms=20_000)
+        command = AlterCluster.create_topic(name, name, shape.partitions, shape.replication, configs, timeout_ms=20_000)
         self.world.tell("admin", "admin", command)
 
     def let_lead(self, partitions: list[tuple[str, int]]) -> None:

@@ -14,25 +14,24 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import (
+    AlterCluster,
     Assign,
     Assignment,
     ChunksConsumed,
     Failure,
     LookUp,
-    MakeTopic,
     SendRecords,
     Start,
     Why,
 )
 from ...actors.clients.consumer import ConsumerActor
 from ...actors.clients.consumer_callbacks import Chunk, ConsumerSettings, OffsetReset
+from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Message, Millis
 from ...actors.messages.consume import EARLIEST, LATEST
-from ...actors.messages.describe_cluster import Described
-from ...actors.messages.envelope import TopicId
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...storage.records.batch import Record
 from ..invariants.log_contents import LogContentsChecker
@@ -159,7 +158,7 @@ class OneTopic(Workload):
         for name in self.producers:
             producer = ProducerActor(brokers, self._producers[name], ProducerSettings(delivery_timeout_ms=30_000))
             self.host(name, "producer", producer, [TOPIC_LEADERSHIP])
-        self.host(self.admin, "admin", AdminActor(brokers, self), [TOPIC_LEADERSHIP])
+        self.host(self.admin, "admin", AdminActor(LeadershipCache(brokers), self), [TOPIC_LEADERSHIP])
         consuming = ConsumerSettings(reset=OffsetReset.EARLIEST, max_wait_ms=300)
         for name, callbacks in self._readers.items():
             self.host(name, "consumer", ConsumerActor(brokers, callbacks, consuming), [TOPIC_LEADERSHIP])
@@ -224,7 +223,9 @@ class OneTopic(Workload):
         """Create the topic. Repeat this until the topic exists."""
         shape = self.run.swarm.shape
         configs = {"min.insync.replicas": str(shape.min_insync), "durability": shape.durability, **self.configs()}
-        command = MakeTopic("make", self.topic, self.partitions, shape.replication, configs, timeout_ms=20_000)
+        command = AlterCluster.create_topic(
+            "make", self.topic, self.partitions, shape.replication, configs, timeout_ms=20_000
+        )
         self.world.tell(self.admin, "admin", command)
 
     def assign(self, name: str) -> None:
@@ -267,8 +268,9 @@ class OneTopic(Workload):
 
     # --- Callbacks of the admin client ---
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        self._made()
+    def answered(self, token: object, answer: Message) -> None:
+        if token == "make":
+            self._made()
 
     def failed(self, token: object, failure: Failure) -> None:
         if token != "make":
@@ -283,15 +285,6 @@ class OneTopic(Workload):
         if not self.made:
             self.made = True
             self.world.at(0, lambda: self.assign(self.reader))
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        """Called after a deletion of records. Subclasses may override this."""
-
-    def described(self, token: object, description: Described) -> None:
-        """Never called: this workload does not need this response."""
-
-    def answered(self, token: object, answer: Message) -> None:
-        """Never called: this workload does not need this response."""
 
     def closed(self) -> None:
         """Never called: this workload does not need this response."""

@@ -12,6 +12,7 @@ from random import Random
 from typing import TYPE_CHECKING, ClassVar
 
 from ...actors.clients.commands import Failure, RemoveRecords
+from ...actors.kernel import Message
 from ...actors.messages.consume import LATEST
 from ...storage.records.batch import Record
 from ..workload import Command, Settings, Workload
@@ -106,8 +107,10 @@ class RetentionWorkload(OneTopic):
         self._trims += 1
         self.world.tell(self.admin, "admin", RemoveRecords("trim", self.topic, {index: offset}, timeout_ms=15_000))
 
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        self._trims -= 1
+    def answered(self, token: object, answer: Message) -> None:
+        if token == "trim":
+            self._trims -= 1
+        super().answered(token, answer)
 
     def failed(self, token: object, failure: Failure) -> None:
         if token == "trim":

@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.actors.clients.commands import MakeTopic, SendRecords, Why
+from barnabas.actors.clients.commands import AlterCluster, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.simulation.world import Perfect
 from barnabas.storage.records.batch import Record
@@ -44,7 +44,7 @@ def cluster():
 def test_a_broker_that_is_cut_off_does_not_prove_that_a_topic_is_missing(cluster, then_silent):
     cluster.world.network = Island("late", cluster.outsider)
     cluster.made = False
-    cluster.world.tell("admin", "admin", MakeTopic("new", "new", 1, 2, {}))
+    cluster.world.tell("admin", "admin", AlterCluster.create_topic("new", "new", 1, 2, {}))
 
     def go_silent():
         cluster.world.network = Island("late") if then_silent else cluster.world.network

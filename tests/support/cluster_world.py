@@ -11,15 +11,22 @@ from typing import Self
 
 from barnabas.actors.broker.broker import Broker
 from barnabas.actors.clients.admin import AdminActor
-from barnabas.actors.clients.commands import Assign, Assignment, ChunksConsumed, Failure, MakeTopic, SendRecords, Start
+from barnabas.actors.clients.commands import (
+    AlterCluster,
+    Assign,
+    Assignment,
+    ChunksConsumed,
+    Failure,
+    SendRecords,
+    Start,
+)
 from barnabas.actors.clients.consumer import ConsumerActor
 from barnabas.actors.clients.consumer_callbacks import Chunk
+from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.controller.controller import Controller
 from barnabas.actors.kernel import Actor, Address, Event, Message, Millis
 from barnabas.actors.messages.consume import EARLIEST
-from barnabas.actors.messages.describe_cluster import Described
-from barnabas.actors.messages.envelope import TopicId
 from barnabas.actors.messages.leadership import TOPIC_LEADERSHIP
 from barnabas.actors.replication.replica import Replica
 from barnabas.simulation.machines import Machines
@@ -53,7 +60,7 @@ class Cluster(NullObserver):
         self.number = 0
         self.made = False
         for name, role, actor in (
-            ("admin", "admin", AdminActor(NODES, self)),
+            ("admin", "admin", AdminActor(LeadershipCache(NODES), self)),
             ("p", "producer", ProducerActor(NODES, self)),
         ):
             self.client(name, role, actor)
@@ -72,7 +79,7 @@ class Cluster(NullObserver):
         for name in ("admin", "p"):
             self.world.start(name)
         configs = {"min.insync.replicas": str(self.min_insync), "durability": self.durability} | (configs or {})
-        self.world.tell("admin", "admin", MakeTopic("t", "orders", 1, 3, configs))
+        self.world.tell("admin", "admin", AlterCluster.create_topic("t", "orders", 1, 3, configs))
         self.until(lambda: self.made and self.whole(), 10_000)
         return self
 
@@ -202,17 +209,8 @@ class Cluster(NullObserver):
     def closed(self) -> None:
         """The tests do not use this."""
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        self.made = True
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        pass
-
-    def described(self, token: object, picture: Described) -> None:
-        """The tests do not use this."""
-
     def answered(self, token: object, answer: Message) -> None:
-        """The tests do not use this."""
+        self.made = True
 
     # --- Observer ---
 

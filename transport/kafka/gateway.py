@@ -11,21 +11,17 @@ from typing import NamedTuple
 
 from ...actors.clients.commands import ClientCommand, Failure
 from ...actors.kernel import Message
-from ...actors.messages.describe_cluster import Described
-from ...actors.messages.envelope import TopicId
 from .request_context import RequestContext
 
 GATEWAY = "gateway"
-NO_TOPIC = TopicId("")
 
 
 class CommandOutcome(NamedTuple):
-    """The result of a request's admin command: a `failure`, an answer, or the id of a topic."""
+    """The result of a request's admin command: a `failure` or an `answer`."""
 
     number: int  # the number of the command within its request
     failure: Failure | None = None
     answer: Message | None = None
-    topic_id: TopicId = NO_TOPIC
 
 
 class _Ticket(NamedTuple):
@@ -47,15 +43,6 @@ async def forward(context: RequestContext, make: Sequence[Callable[[object], Cli
 class ForwardingCallbacks:
     """Passes the outcomes of admin commands to the requests that sent them."""
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        _report(token, topic_id=topic_id)
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        _report(token)
-
-    def described(self, token: object, description: Described) -> None:
-        _report(token, answer=description)
-
     def answered(self, token: object, answer: Message) -> None:
         _report(token, answer=answer)
 
@@ -66,8 +53,6 @@ class ForwardingCallbacks:
         """Does nothing, because this `ForwardingAdmin` is never closed."""
 
 
-def _report(
-    token: object, failure: Failure | None = None, answer: Message | None = None, topic_id: TopicId = NO_TOPIC
-) -> None:
+def _report(token: object, failure: Failure | None = None, answer: Message | None = None) -> None:
     assert isinstance(token, _Ticket), "each token at the gateway is the ticket of a request"
-    token.context.answered(CommandOutcome(token.number, failure, answer, topic_id))
+    token.context.answered(CommandOutcome(token.number, failure, answer))

@@ -12,7 +12,7 @@ import pytest
 from barnabas.actors.broker import writes
 from barnabas.actors.broker.cleaner import REST_MIN_MS, REST_SHARE, Cleaner, CleanerTimer, cleanable_to
 from barnabas.actors.broker.writes import Writes
-from barnabas.actors.clients.commands import MakeTopic, SendRecords
+from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.controller.controller import Controller
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.broker import CompactionFailed, LogBegunAnew, LogCompacted, LogDamaged, LogQuarantined
@@ -60,7 +60,7 @@ class Compacting(WorldCluster):
         for name in ("admin", "p"):
             self.world.start(name)
         configs = {"min.insync.replicas": "2", **self.configs}
-        self.world.tell("admin", "admin", MakeTopic("t", "orders", 1, 3, configs))
+        self.world.tell("admin", "admin", AlterCluster.create_topic("t", "orders", 1, 3, configs))
         self.until(lambda: self.made and self.whole(), 10_000)
         return self
 

@@ -12,12 +12,13 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.actors.broker.delete_records import HIGH_WATERMARK, MAX_WAITING, DeletionTimer, RecordDeletion
+from barnabas.actors.clients.admin import RecordsRemoved
 from barnabas.actors.clients.commands import Failure, RemoveRecords, Why
 from barnabas.actors.clients.delete_records import DeletionRequests
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.clients.offset_lookup import OffsetLookup
 from barnabas.actors.errors import ErrorCode
-from barnabas.actors.kernel import Context, Incarnation, Millis
+from barnabas.actors.kernel import Context, Incarnation, Message, Millis
 from barnabas.actors.messages.consume import LATEST
 from barnabas.actors.messages.delete_records import DeletedPartition, DeletePartition, DeleteRecords, RecordsDeleted
 from barnabas.actors.messages.replication import FetchPartition
@@ -170,8 +171,10 @@ class Deleting(WorldCluster):
         super().__init__(seed)
         self.starts: dict[int, int] | None = None
 
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        self.starts = starts
+    def answered(self, token: object, answer: Message) -> None:
+        super().answered(token, answer)
+        if isinstance(answer, RecordsRemoved):
+            self.starts = answer.starts
 
     def ask(self, offset: int, topic: str = "orders", partition: int = 0) -> None:
         self.starts = None

@@ -9,8 +9,10 @@ from support.cluster_world import MS, NODES, Cluster
 
 
 class Describing(Cluster):
-    def described(self, token, description):
-        self.answers.append(description)
+    def answered(self, token, answer):
+        super().answered(token, answer)
+        if token == "token":
+            self.answers.append(answer)
 
     def describe(self):
         self.answers = []

@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.actors.clients.commands import MakeTopic, SendRecords
+from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.events.broker import LogQuarantined, ReplicaOffline
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.records.batch import Record
@@ -29,7 +29,9 @@ def restart_with_empty_id(cluster, name, directory):
 def test_the_only_replica_waits_for_its_file_while_the_other_partitions_serve():
     cluster = Cluster().begin()
     cluster.made = False
-    cluster.world.tell("admin", "admin", MakeTopic("token", "alone", 6, 1, {"min.insync.replicas": "1"}))
+    cluster.world.tell(
+        "admin", "admin", AlterCluster.create_topic("token", "alone", 6, 1, {"min.insync.replicas": "1"})
+    )
     cluster.until(lambda: cluster.made)
     assert [write(cluster, index, f"first {index}") for index in range(6)] == [0] * 6
     [name] = (name for name in NODES if cluster.disk(name).list("alone-0"))

@@ -12,8 +12,9 @@ from collections.abc import Callable
 import pytest
 
 from barnabas.actors.broker.writes import RESERVE_BYTES
-from barnabas.actors.clients.commands import DropTopic, MakeTopic, RemoveRecords, SendRecords
+from barnabas.actors.clients.commands import AlterCluster, RemoveRecords, SendRecords
 from barnabas.actors.events.broker import DiskFilled, DiskHasRoom, ReplicaOffline, ReplicaOnline
+from barnabas.actors.messages.admin import DeleteTopic
 from barnabas.actors.replication.replica import Replica
 from barnabas.storage.disk.interface import DiskFull
 from barnabas.storage.disk.memory import Refusable
@@ -34,7 +35,9 @@ class Pair(Cluster):
 
     def make(self, topic: str, replicas: int = 3) -> None:
         self.made = False
-        self.world.tell("admin", "admin", MakeTopic(topic, topic, 1, replicas, CONFIGS if replicas > 2 else {}))
+        self.world.tell(
+            "admin", "admin", AlterCluster.create_topic(topic, topic, 1, replicas, CONFIGS if replicas > 2 else {})
+        )
         self.until(lambda: self.made)
 
     def bill(self) -> int:
@@ -117,7 +120,7 @@ def test_a_compacted_segment_that_cannot_be_renamed_takes_its_partition_offline_
     cluster = Pair().begin()
     cluster.made = False
     configs = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
-    cluster.world.tell("admin", "admin", MakeTopic("states", "states", 1, 3, configs))
+    cluster.world.tell("admin", "admin", AlterCluster.create_topic("states", "states", 1, 3, configs))
     cluster.until(lambda: cluster.made and all(cluster.of(name, "states") for name in NODES))
     leader = cluster.of("b1", "states").leader
     cluster.disk(f"b{leader}").refuse("rename", "states-0")
@@ -241,7 +244,7 @@ def test_a_topic_whose_directory_cannot_be_made_is_led_elsewhere() -> None:
 def test_a_topic_whose_directory_cannot_be_renamed_is_deleted_and_all_nodes_live() -> None:
     cluster = Pair().begin()
     cluster.disk("b1").refuse("rename", "bills-0")
-    cluster.world.tell("admin", "admin", DropTopic("bills", "bills"))
+    cluster.world.tell("admin", "admin", AlterCluster("bills", "bills", lambda n, me: DeleteTopic(n, me, "bills")))
     cluster.until(lambda: all(cluster.of(name, "bills") is None for name in NODES))
     assert cluster.disk("b1").list("bills-0")
     assert not cluster.disk("b2").list("bills-0")

@@ -5,12 +5,11 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.clients.admin import AdminActor, AdminCallbacks
-from barnabas.actors.clients.commands import Failure, MakeTopic
+from barnabas.actors.clients.commands import AlterCluster, Failure
+from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message
 from barnabas.actors.messages.admin import AdminDone, CreateTopic
-from barnabas.actors.messages.describe_cluster import Described
-from barnabas.actors.messages.envelope import TopicId
 from support.client_world import ClientWorld
 
 
@@ -20,17 +19,8 @@ class Outcomes(AdminCallbacks):
     def __init__(self) -> None:
         self.made: list[object] = []
 
-    def done(self, token: object, topic_id: TopicId) -> None:
-        self.made.append(token)
-
-    def deleted(self, token: object, starts: dict[int, int]) -> None:
-        raise AssertionError(token)
-
-    def described(self, token: object, picture: Described) -> None:
-        raise AssertionError(token)
-
     def answered(self, token: object, answer: Message) -> None:
-        raise AssertionError(token)
+        self.made.append(token)
 
     def failed(self, token: object, failure: Failure) -> None:
         raise AssertionError(failure.sentence)
@@ -42,7 +32,7 @@ class Outcomes(AdminCallbacks):
 def asking(*, double: float = 0.0) -> tuple[ClientWorld, Outcomes]:
     world = ClientWorld(double=double)
     outcomes = Outcomes()
-    world.start(AdminActor(["b1"], outcomes))
+    world.start(AdminActor(LeadershipCache(["b1"]), outcomes))
     world.run(100)
     return world, outcomes
 
@@ -56,7 +46,7 @@ def test_a_controller_that_names_itself_and_is_not_active_yet_is_asked_after_pau
         return AdminDone(message.id, ErrorCode.NOT_CONTROLLER, leader=1) if isinstance(message, CreateTopic) else None
 
     world.refuse = not_yet
-    world.tell(MakeTopic("t", "orders", 1, 3, {}))
+    world.tell(AlterCluster.create_topic("t", "orders", 1, 3, {}))
     world.run(1_000)
     assert 3 <= len(world.requests(CreateTopic)) <= 12
 
@@ -68,7 +58,7 @@ def test_a_controller_that_another_one_names_is_asked_at_once_and_once() -> None
     world, outcomes = asking(double=1.0)
     world.controller = 2  # the broadcast has not reported the new controller yet
     began = world.time
-    world.tell(MakeTopic("t", "orders", 1, 3, {}))
+    world.tell(AlterCluster.create_topic("t", "orders", 1, 3, {}))
     world.run_until(lambda: outcomes.made == ["t"])
     assert world.time - began < 20
     assert [to for to, _ in world.requests(CreateTopic)] == ["b1/controller", "b2/controller"]

@@ -4,6 +4,7 @@ import pytest
 
 from barnabas.actors.clients.admin import CONFIRM_MS, AdminActor
 from barnabas.actors.clients.commands import DescribeCluster, QueryBroker
+from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.admin import ConfigDescription, ConfigResource, ConfigsDescribed, DescribeConfigs
 from barnabas.actors.messages.describe_cluster import Describe, Described, TopicDescription
@@ -23,7 +24,7 @@ class World(ClientWorld):
     def __init__(self, command, *, knowing=(), silent=(), digest_ms=0):
         super().__init__(double=1.0)
         self.knowing, self.silent, self.digest_ms, self.found = knowing, silent, digest_ms, []
-        self.start(AdminActor(["b1"], self))
+        self.start(AdminActor(LeadershipCache(["b1"]), self))
         self.tell(command)
 
     def cluster_hears(self, to, message):
@@ -42,11 +43,11 @@ class World(ClientWorld):
                 error = ErrorCode.NONE if knows else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
                 self.reply(to, ConfigsDescribed(id, ErrorCode.NONE, offset, [ConfigDescription("topic", "new", error)]))
 
-    def described(self, token, picture):
-        self.found.append(bool(picture.topics))
-
     def answered(self, token, answer):
-        self.found.append(answer.resources[0].error is ErrorCode.NONE)
+        if isinstance(answer, Described):
+            self.found.append(bool(answer.topics))
+        else:
+            self.found.append(answer.resources[0].error is ErrorCode.NONE)
 
 
 @pytest.mark.parametrize("digest_ms", [0, 10])

@@ -35,7 +35,8 @@ class Busy(Cluster):
         self.answers = 0
 
     def answered(self, token: object, answer: Message) -> None:
-        self.answers += 1
+        self.answers += self.made  # the first answer is that to the creation of the topic
+        super().answered(token, answer)
 
     def alter(self, times: int) -> None:
         for _ in range(times):

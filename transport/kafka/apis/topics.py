@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from functools import partial
 
-from ....actors.clients.commands import AlterCluster, ClientCommand, DropTopic, Failure, Why
+from ....actors.clients.commands import AlterCluster, ClientCommand, Failure, Why
 from ....actors.controller.configs import topic_entries
 from ....actors.errors import ErrorCode
-from ....actors.messages.admin import AdminDone, CreateTopic, DeleteTopics
+from ....actors.messages.admin import AdminDone, CreateTopic, DeleteTopic, DeleteTopics
 from ....actors.messages.envelope import TopicId
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ..gateway import CommandOutcome, forward
@@ -117,11 +117,11 @@ async def delete_topics(request: DeleteTopicsRequest, context: RequestContext) -
     dropping = [result for result in results if not result.error_code]
     outcomes = await _delete([result.name or "" for result in dropping], request.timeout_ms, context)
     for result, outcome in zip(dropping, outcomes, strict=True):
-        if outcome.failure is not None:
-            result.error_code, result.error_message = said(outcome.failure)
+        if isinstance(outcome, Failure):
+            result.error_code, result.error_message = said(outcome)
         elif context.version >= 6:
-            result.topic_id = uuid_of(outcome.topic_id)
-    gone = {outcome.topic_id for outcome in outcomes if outcome.failure is None}
+            result.topic_id = uuid_of(outcome)
+    gone = {outcome for outcome in outcomes if not isinstance(outcome, Failure)}
     await context.until(lambda: gone.isdisjoint(view.image.topics), SEEN_MS)
     return DeleteTopicsResponse(responses=results)
 
@@ -150,22 +150,28 @@ def _to_delete(request: DeleteTopicsRequest, view: MetadataView) -> list[Deletab
     return [*named.values(), *refused]
 
 
-async def _delete(names: list[str], timeout_ms: int, context: RequestContext) -> list[CommandOutcome]:
+async def _delete(names: list[str], timeout_ms: int, context: RequestContext) -> list[TopicId | Failure]:
     """Delete the topics that this broker knows in groups. All others, and those of a refused group, get a request of
-    their own, so that each has its own error.
+    their own, so that each has its own error. Returns the id of each deleted topic, or the failure.
     """
     known = [topic for name in names if name not in INTERNAL_TOPICS and (topic := context.view.topic(name))]
     groups = [known[at : at + DELETED_AT_ONCE] for at in range(0, len(known), DELETED_AT_ONCE)]
     together = await forward(context, [partial(_drop_all, [t.id for t in group], timeout_ms) for group in groups])
-    outcomes = {
-        topic.name: outcome._replace(topic_id=topic.id)
+    outcomes: dict[str, TopicId | Failure] = {
+        topic.name: outcome.failure or topic.id
         for group, outcome in zip(groups, together, strict=True)
         if outcome.failure is None or outcome.failure.why is not Why.REFUSED
         for topic in group
     }
     rest = [name for name in names if name not in outcomes]
-    outcomes.update(zip(rest, await forward(context, [partial(_drop, name, timeout_ms) for name in rest]), strict=True))
+    alone = await forward(context, [partial(_drop, name, timeout_ms) for name in rest])
+    outcomes.update((name, outcome.failure or _topic_id(outcome)) for name, outcome in zip(rest, alone, strict=True))
     return [outcomes[name] for name in names]
+
+
+def _topic_id(outcome: CommandOutcome) -> TopicId:
+    assert isinstance(outcome.answer, AdminDone), "the controller answers DeleteTopic with AdminDone"
+    return outcome.answer.topic_id
 
 
 def _drop_all(topics: list[TopicId], timeout_ms: int, token: object) -> ClientCommand:
@@ -173,7 +179,7 @@ def _drop_all(topics: list[TopicId], timeout_ms: int, token: object) -> ClientCo
 
 
 def _drop(name: str, timeout_ms: int, token: object) -> ClientCommand:
-    return DropTopic(token, name, max(timeout_ms, 0))
+    return AlterCluster(token, name, partial(DeleteTopic, name=name), max(timeout_ms, 0))
 
 
 def said(failure: Failure) -> tuple[ErrorCode, str]:
