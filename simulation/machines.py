@@ -5,19 +5,17 @@ from __future__ import annotations
 from functools import partial
 
 from ..actors.broker.broker import Broker, BrokerConfig
-from ..actors.clients.forwarding_admin import ForwardingAdmin
-from ..actors.controller.controller import Controller, ControllerConfig
-from ..actors.groups.group_coordinator import GroupCoordinator
+from ..actors.controller.controller import ControllerConfig
 from ..actors.groups.settings import GroupCoordinatorSettings
 from ..actors.kernel import Actor
 from ..actors.messages.metadata import TOPIC_METADATA
 from ..actors.metadata.broker_configs import RETENTION_CHECK
 from ..actors.node import Node
-from ..actors.quorum.raft import Raft, RaftConfig
+from ..actors.quorum.raft import RaftConfig
 from ..actors.quorum.voters import Voter, VoterSet
+from ..cluster.node.node_actors import BROKER, broker_actors, controller_actors
 from ..storage.disk.memory import MemoryDisk
 from ..storage.log.settings import LogSettings
-from ..transport.kafka.gateway import GATEWAY, ForwardingCallbacks
 from ..transport.kafka.limits import Limits
 from ..transport.kafka.metadata_view import MetadataView
 from .swarm import Shape
@@ -61,7 +59,7 @@ class Machines:
             self.world.hosts[name].listen = partial(self._listener, limits)
 
     def _listener(self, limits: Limits, node: Node) -> SimulatedListener:
-        broker = node.actors["broker"]
+        broker = node.actors[BROKER]
         assert isinstance(broker, Broker)
         view = MetadataView(broker, broker.me, CLUSTER, LISTENER)
         return SimulatedListener(self.world, self.world.hosts[node.endpoint], node, view, limits)
@@ -91,9 +89,7 @@ class Machines:
             voters = {voter: Voter(name, self._directory(name)) for voter, name in self.controllers.items()}
             settings = LogSettings(segment_bytes=self.shape.segment_bytes)
             timeout = self.shape.quorum_fetch_timeout_ms
-            raft = Raft(
-                RaftConfig(number, CLUSTER, directory, VoterSet(voters), settings=settings, fetch_timeout_ms=timeout)
-            )
+            raft = RaftConfig(number, CLUSTER, directory, VoterSet(voters), settings=settings, fetch_timeout_ms=timeout)
             broadcasts = dict(self.controllers)
             config = ControllerConfig(
                 number,
@@ -103,25 +99,20 @@ class Machines:
                 default_replication=self.shape.replication,
                 default_configs={"min.insync.replicas": str(self.shape.min_insync)},
             )
-            actors["controller"] = Controller(config, raft)
+            actors |= controller_actors(config, raft)
         if boot.name in self.brokers:
             kafka = self.world.hosts[boot.name].listen is not None
-            actors["broker"] = Broker(
-                BrokerConfig(
-                    number,
-                    CLUSTER,
-                    directory,
-                    self.controllers,
-                    broadcasts=tuple(self.controllers.values()),
-                    listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
-                    boot_id=f"{boot.name}/{self.boots[boot.name]}",
-                    # small values, so that brokers often need several steps to apply their new roles
-                    roles_at_once=1 + number % 3,
-                    static_configs=self.static_configs,
-                    coordinators=("groups",),
-                )
+            broker = BrokerConfig(
+                number,
+                CLUSTER,
+                directory,
+                self.controllers,
+                broadcasts=tuple(self.controllers.values()),
+                listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
+                boot_id=f"{boot.name}/{self.boots[boot.name]}",
+                # small values, so that brokers often need several steps to apply their new roles
+                roles_at_once=1 + number % 3,
+                static_configs=self.static_configs,
             )
-            actors["groups"] = GroupCoordinator(self.group_settings)
-            if kafka:
-                actors[GATEWAY] = ForwardingAdmin(boot.name, ForwardingCallbacks())
+            actors |= broker_actors(boot.name, broker, self.group_settings, serves_kafka=kafka)
         return actors

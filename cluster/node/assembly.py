@@ -1,12 +1,7 @@
-"""Builds a node from its actors. Only this module names the actor classes.
+"""Builds a real node from a formatted cluster: the configurations of its actors, its endpoints and its Kafka listener.
 
-From a formatted cluster and the id of a node, it creates the actors of that node, their configurations, and the
-addresses at which they find each other. A node has a `controller`, a `broker`, or both; `workloads` runs producers and
-consumers. Every node has `events`, which remembers its newest events.
-
-Next to a broker runs the group coordinator, `groups`. It manages the groups whose partition of `__consumer_offsets`
-this broker leads. If the broker serves Kafka clients, `gateway` forwards their admin requests to the controllers. These
-names are part of the actors' addresses.
+`node_actors` creates the controller and the broker. A real node also has `events`, which remembers its newest events,
+and `time` if tests may control its clock.
 """
 
 import os
@@ -15,19 +10,17 @@ from random import Random
 from typing import NamedTuple
 
 from ...actors.broker.broker import Broker, BrokerConfig
-from ...actors.clients.forwarding_admin import ForwardingAdmin
-from ...actors.controller.controller import Controller, ControllerConfig
+from ...actors.controller.controller import ControllerConfig
 from ...actors.event_feed import EventFeed
 from ...actors.groups.group_coordinator import GroupCoordinator
 from ...actors.groups.settings import GroupCoordinatorSettings
 from ...actors.kernel import Actor, Incarnation
 from ...actors.metadata.broker_configs import DEFINITIONS as BROKER_CONFIGS
 from ...actors.node import Node
-from ...actors.quorum.raft import Raft, RaftConfig
+from ...actors.quorum.raft import RaftConfig
 from ...actors.quorum.voters import Voter, VoterSet
 from ...actors.time_keeper import TimeKeeper
 from ...storage.disk.interface import Disk
-from ...transport.kafka.gateway import GATEWAY, ForwardingCallbacks
 from ...transport.kafka.limits import Limits
 from ...transport.kafka.listener_group import ListenerGroup
 from ...transport.kafka.metadata_view import MetadataView
@@ -38,10 +31,8 @@ from ..directory.moved_addresses import is_copy
 from ..directory.process_status import boot_id
 from ..faults.disk_and_clock import REQUESTS, RULES, allowed, control_directory
 from ..faults.time_control import TimeFile
+from .node_actors import BROKER, GROUPS, broker_actors, controller_actors
 
-BROKER = "broker"
-CONTROLLER = "controller"
-GROUPS = "groups"
 EVENTS = "events"
 TIME = "time"
 
@@ -92,15 +83,13 @@ def _time_keeper(formatted: FormattedCluster, node_id: int, groups: Actor | None
 
 
 def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str, Actor]:
-    """Create the actors of one node, the controller first, because a broker registers as soon as it starts."""
+    """Create the controller and the broker of one node, if it has these roles."""
     found: dict[str, Actor] = {}
     if node.is_controller:
-        found[CONTROLLER] = Controller(controller_config(formatted, node), Raft(raft_config(formatted, node)))
+        found |= controller_actors(controller_config(formatted, node), raft_config(formatted, node))
     if node.is_broker:
-        found[BROKER] = Broker(broker_config(formatted, node, boot))
-        found[GROUPS] = GroupCoordinator(group_settings(formatted))
-    if node.kafka_endpoint is not None:
-        found[GATEWAY] = ForwardingAdmin(node.address, ForwardingCallbacks())
+        config, kafka = broker_config(formatted, node, boot), node.kafka_endpoint is not None
+        found |= broker_actors(node.address, config, group_settings(formatted), serves_kafka=kafka)
     return found
 
 
@@ -194,7 +183,6 @@ def broker_config(formatted: FormattedCluster, node: NodeConfig, boot: str) -> B
         replica_lag_ms=config.timing.replica_lag_ms,
         fetch_wait_ms=config.timing.fetch_wait_ms,
         static_configs=static_configs(config.broker),
-        coordinators=(GROUPS,),
     )
 
 

@@ -20,7 +20,8 @@ from ..directory.event_file import EventFile
 from ..directory.format_migration import migrate
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import moved_addresses
-from .assembly import BROKER, EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
+from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
+from .node_actors import BROKER
 from .reports import NodeReport
 from .start_progress import StartProgress
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from ...actors.broker.broker import Broker
 from ...actors.controller.controller import Controller
 from ...actors.node import Node
-from .assembly import BROKER, CONTROLLER
+from .node_actors import BROKER, CONTROLLER
 from .reports import NodeReport
 
 EVERY_SECONDS = 1.0
