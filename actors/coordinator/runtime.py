@@ -44,11 +44,15 @@ class LoadTimer(Timer, frozen=True):
     leader_epoch: int
 
 
+class UnreadableRecord(ValueError):
+    """A record that is intact, but has a format that this release does not know."""
+
+
 class StateMachine(Protocol):
     """The state that results from applying the records of a partition."""
 
     def load(self, data: memoryview) -> None:
-        """Apply whole batches from the log. Raises `UnreadableGroupRecord`."""
+        """Apply whole batches from the log. Raises `UnreadableRecord`."""
         ...
 
 
@@ -98,7 +102,7 @@ class CoordinatorRuntime:
             self._read(ctx)
 
     def on_consumed(self, answer: Consumed, ctx: Context) -> None:
-        """Apply a piece of the log, and update `loaded`. Raises `UnreadableGroupRecord`."""
+        """Apply a piece of the log, and update `loaded`. Raises `UnreadableRecord`."""
         if self.loaded or answer.id != self._read_id:
             return
         self._read_id = -1

@@ -13,9 +13,10 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from ..coordinator.deadlines import Deadlines
-from ..coordinator.runtime import CoordinatorRuntime, DeferredReply
+from ..coordinator.runtime import DeferredReply
+from ..coordinator.shard import Shard
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Event, Millis
+from ..kernel import Address, Context, Millis
 from ..messages.classic_groups import ClassicHeartbeat, JoinGroup, LeaveGroup, SyncGroup
 from ..messages.coordinator_logs import TermBegan
 from ..messages.envelope import TopicId
@@ -54,8 +55,6 @@ RETURN_MS = 5_000
 heartbeat is overdue by then. Or the client has given up its member id, as librdkafka does, and the group waits in vain.
 """
 
-UNLEASED = "This broker has lost contact with the controllers."
-
 _REFUSALS = {
     ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.KAFKA_STORAGE_ERROR: ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -64,7 +63,7 @@ _REFUSALS = {
 """The error for the client if its records cannot be written; in other cases NOT_COORDINATOR."""
 
 
-class GroupCoordinatorShard:
+class GroupCoordinatorShard(Shard):
     """All groups of one partition. It implements `CoordinatorShard` for the request handlers."""
 
     def __init__(
@@ -73,8 +72,7 @@ class GroupCoordinatorShard:
         self.topics = topics
         self.settings = settings
         self.states = GroupStates()
-        self.log = CoordinatorRuntime(term, self.states)
-        self.unreadable = ""  # why its records cannot be read; empty if they can
+        super().__init__(term, self.states)
         self.heartbeats = ConsumerGroupHeartbeats(self, settings)
         self.classic = ClassicGroupRequests(self, settings)
         self.expiry = OffsetExpiry(self, settings)
@@ -358,13 +356,11 @@ class GroupCoordinatorShard:
             deadlines.postpone(Millis(ctx.now + self.settings.session_ms))
 
     def next_deadline(self) -> Millis | None:
-        """Return the time at which `on_deadline` must be called next."""
         classic, expiry = self.classic.next_deadline(), self.expiry.next_deadline()
-        found = (self.heartbeats.next_deadline(), classic, expiry, self.log.next_timeout, self._topic_checks.next())
+        found = (self.heartbeats.next_deadline(), classic, expiry, super().next_deadline(), self._topic_checks.next())
         return min((at for at in found if at is not None), default=None)
 
     def on_deadline(self, late: bool, ctx: Context) -> None:
-        """Handle all timeouts that have expired."""
         if ctx.time.frozen:
             self._postpone_timeouts(ctx)
         self.heartbeats.on_deadline(late, ctx)
@@ -372,33 +368,19 @@ class GroupCoordinatorShard:
         self.expiry.on_deadline(ctx)
         for name in self._topic_checks.due(ctx.now):
             self.topics_moved(name, ctx)
-        for delayed in self.log.take_timed_out(ctx.now):
-            reason = "Too few replicas are in sync: the change may still be committed later."
-            self._instead(delayed, ErrorCode.COORDINATOR_NOT_AVAILABLE, reason, ctx)
+        super().on_deadline(late, ctx)
 
     def committed(self, hw: int, leased: bool, ctx: Context) -> None:
-        """The high watermark has moved: send the answers that waited for it, if this broker still has its lease."""
         self._pending_offsets.committed(hw)
-        for delayed in self.log.committed(hw):
-            if isinstance(delayed.what, Event):
-                ctx.emit(delayed.what)
-            elif leased and delayed.to is not None:
-                ctx.send(delayed.to, delayed.what)
-            else:
-                self._instead(delayed, ErrorCode.NOT_COORDINATOR, UNLEASED, ctx)
+        super().committed(hw, leased, ctx)
 
-    def drop(self, ctx: Context) -> int:
-        """The leader epoch is over: answer all waiting requests with NOT_COORDINATOR. Return their number."""
-        reason = "Another broker coordinates this group now."
-        delayed = self.log.drop()
-        for each in delayed:
-            self._instead(each, ErrorCode.NOT_COORDINATOR, reason, ctx)
+    def drop(self, reason: str, ctx: Context) -> int:
+        delayed = super().drop(reason, ctx)
         waiting = [*self.heartbeats.drop(), *self.classic.drop()]
         for sender, request in waiting:
             ctx.send(sender, refusal(request, ErrorCode.NOT_COORDINATOR, reason))
-        return len(delayed) + len(waiting)
+        return delayed + len(waiting)
 
-    @staticmethod
-    def _instead(delayed: DeferredReply, error: ErrorCode, reason: str, ctx: Context) -> None:
+    def _refuse(self, delayed: DeferredReply, error: ErrorCode, reason: str, ctx: Context) -> None:
         if delayed.to is not None and isinstance(delayed.what, GroupReply):
             ctx.send(delayed.to, no_longer(delayed.what, error, reason))

@@ -5,7 +5,7 @@ record of a key counts, so the topic may be compacted. All records of a decision
 all of them or none. In memory (`Entry`) partitions are sets; on disk they are sorted lists per topic.
 
 New fields must be added last, with defaults. A key or value that cannot be decoded was written by a newer release; this
-raises `UnreadableGroupRecord`. Kafka clients get the records in Kafka's encoding (`transport.kafka.offsets_topic`).
+raises `UnreadableRecord`. Kafka clients get the records in Kafka's encoding (`transport.kafka.offsets_topic`).
 """
 
 from __future__ import annotations
@@ -17,14 +17,10 @@ from typing import NamedTuple, assert_never
 import msgspec
 
 from ...storage.records.batch import Record, decode_batch, encode_batch, iter_headers
+from ..coordinator.runtime import UnreadableRecord
 from ..messages.classic_groups import JoinProtocol
 from ..messages.envelope import Partition, TopicId
 from ..messages.groups import TopicPartitions
-
-
-class UnreadableGroupRecord(ValueError):
-    """A record that is intact, but has a format that this release does not know."""
-
 
 # --- Keys ---
 
@@ -208,7 +204,7 @@ def encode_entries(entries: Sequence[Entry], wall: int) -> bytes:
 
 
 def decode_entries(data: bytes | memoryview) -> list[Entry]:
-    """Return the entries of whole batches, in order. Raises `UnreadableGroupRecord`, or `InvalidBatch` if they are
+    """Return the entries of whole batches, in order. Raises `UnreadableRecord`, or `InvalidBatch` if they are
     damaged.
     """
     view = memoryview(data)
@@ -221,11 +217,11 @@ def decode_entries(data: bytes | memoryview) -> list[Entry]:
 
 
 def decode_entry(record: Record) -> Entry:
-    """Return the entry of one record. Raises `UnreadableGroupRecord`."""
+    """Return the entry of one record. Raises `UnreadableRecord`."""
     try:
         return _decode(record)
     except msgspec.DecodeError as error:
-        raise UnreadableGroupRecord(f"the record at offset {record.offset} is of another kind: {error}") from None
+        raise UnreadableRecord(f"the record at offset {record.offset} is of another kind: {error}") from None
 
 
 def partitions_of(grouped: Iterable[TopicPartitions]) -> frozenset[Partition]:

@@ -198,7 +198,7 @@ class GroupStates:
         self.groups: dict[str, Group] = {}
 
     def load(self, data: memoryview) -> None:
-        """Apply whole batches from the log. Raises `UnreadableGroupRecord`."""
+        """Apply whole batches from the log. Raises `UnreadableRecord`."""
         for entry in decode_entries(data):
             self.apply(entry)
 

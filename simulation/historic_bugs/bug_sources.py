@@ -425,7 +425,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     ),
     "coordinator-without-lease": (
         Change(
-            "actors.groups.group_coordinator",
+            "actors.coordinator.coordinator",
             "return ctx.now < self._lease_until",
             "return True",
         ),

@@ -13,6 +13,7 @@ import struct
 from collections.abc import Callable
 from typing import assert_never
 
+from ...actors.coordinator.runtime import UnreadableRecord
 from ...actors.groups.records import (
     ClassicKey,
     ClassicValue,
@@ -23,7 +24,6 @@ from ...actors.groups.records import (
     MemberKey,
     OffsetKey,
     OffsetValue,
-    UnreadableGroupRecord,
     Value,
     decode_entry,
     grouped,
@@ -68,7 +68,7 @@ def _record(stored: Record, header: BatchHeader, names: TopicNames) -> bytes | N
         entry = decode_entry(stored)
         key = _key(entry.key, names)
         value = None if entry.value is None else _value(entry.value)
-    except (UnreadableGroupRecord, struct.error):
+    except (UnreadableRecord, struct.error):
         return None
     if key is None:
         return None

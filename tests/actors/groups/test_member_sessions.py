@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.actors.coordinator.coordinator import DeadlineTimer
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_shard import RETURN_MS
-from barnabas.actors.groups.group_coordinator import DeadlineTimer
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages.classic_groups import JoinGroup
 from barnabas.actors.messages.coordinator_logs import TermBegan
