@@ -5,6 +5,7 @@ The actor passes each message to the module that handles it:
 - `lifecycle`: registration, heartbeats and the lease
 - `MetadataFollower`: the metadata of the cluster
 - `replicas`: the logs on disk
+- `role_changes`: which replicas lead and which follow
 - `fetcher` and `fetch_sessions`: replication, as follower and as leader
 - `isr_proposals`: changes of the in-sync replicas
 - `served_partitions`: which partitions clients may use here
@@ -22,18 +23,13 @@ from ISR and ELR, the broker sets the log aside and copies it again from the lea
 
 from __future__ import annotations
 
-from functools import partial
 from itertools import islice
-from typing import Final
 
 import msgspec
 
 from ...storage.checkpoint import read_clean_shutdown, remove_clean_shutdown
 from ...storage.disk.interface import Generation, StorageError
-from ...storage.forwarding import forwarded
-from ...storage.log.log import CorruptLog
 from ..errors import ErrorCode
-from ..events import broker as events
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
 from ..messages.admin import DescribeConfigs, DescribeLogs, ListReassignments
 from ..messages.brokers import HeartbeatReply, PartitionsAltered, ProducerIdsReserved, Registered
@@ -52,7 +48,6 @@ from ..messages.produce import GiveProducerId, Produce
 from ..messages.replication import Fetch, Fetched, Synced
 from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
-from ..metadata.image import MetadataImage
 from ..replication.fetch_sessions import FetchSessionTimer, HighWatermarkTimer
 from ..replication.fetcher import FetcherTimer, RestTimer
 from ..replication.fetchers import Fetchers
@@ -64,7 +59,7 @@ from ..replication.retention import Retention
 from ..replication.round_robin import RoundRobin
 from ..time_keeper import TimeChange
 from . import boot_count
-from .awaiting_metadata import AwaitingMetadata, MetadataWaitTimer, Request, asked_for
+from .awaiting_metadata import AwaitingMetadata, MetadataWaitTimer, Request
 from .cleaner import Cleaner, CleanerTimer
 from .controlled_shutdown import ControlledShutdown, StopTimer
 from .coordinator_logs import CoordinatorLogs
@@ -77,12 +72,13 @@ from .lifecycle import BrokerLifecycle, HeartbeatTimer, RegisterTimer
 from .majority_watch import MajorityWatch
 from .metrics import Metrics
 from .offline_replicas import OfflineReplicas
-from .pending_roles import PendingRoles, RolesTimer
+from .pending_roles import RolesTimer
 from .producer_expiration import ProducerExpiration
 from .producer_id_pool import ProducerIdPool, ProducerIdTimer
 from .queries import BrokerQueries
 from .reads import Reads, ReadTimer, SearchTimer
 from .replicas import Replicas
+from .role_changes import RoleChanges
 from .served_partitions import ServedPartitions
 from .writes import AckTimer, Writes
 
@@ -160,33 +156,36 @@ class Broker(Actor):
         )
         self.metadata = MetadataFollower(config.cluster_id, self.controllers)
         self.metadata.image.static_configs = config.static_configs
+        self.image = self.metadata.image  # the committed metadata as this broker has applied it
         self.replica_manager = Replicas(config.id)
+        self.replicas = self.replica_manager.open
+        self.roles = RoleChanges(config.id, config.roles_at_once, self, self._advance, self._touched)
         self.offline_replicas = OfflineReplicas(
             config.id,
             self.controllers,
             self.replica_manager,
             self.lifecycle,
             self.metadata,
-            self._abandon,
-            self._role_changed,
+            self.roles.abandon,
+            self.roles.changed,
         )
         self.controlled_shutdown = ControlledShutdown(
-            self.lifecycle, self.replica_manager, self._failed, config.stop_ms
+            self.lifecycle, self.replica_manager, self.roles.failed, config.stop_ms
         )
         served = ServedPartitions(
-            self.replica_manager.open, self.offline_replicas, self.metadata, self.lifecycle, self.controlled_shutdown
+            self.replicas, self.offline_replicas, self.metadata, self.lifecycle, self.controlled_shutdown
         )
         self.isr_proposals = IsrProposals(config.id, self.controllers)
         self.follower_fetches = FollowerFetches(
-            self.replica_manager.open,
+            self.replicas,
             self.metadata,
             self.isr_proposals,
             self._advance,
-            self._failed,
+            self.roles.failed,
             config.replica_lag_ms,
         )
         self.isr_maintenance = IsrMaintenance(
-            self.replica_manager.open,
+            self.replicas,
             self.isr_proposals,
             self.follower_fetches,
             self.lifecycle,
@@ -196,13 +195,13 @@ class Broker(Actor):
         self.fetchers = Fetchers(
             config.id,
             config.directory_id,
-            self.replica_manager.open,
+            self.replicas,
             self.metadata,
             config.fetch_wait_ms,
             config.fetch_retry_ms,
             config.idle_fetch_wait_ms,
             config.small_answer_bytes,
-            self._failed,
+            self.roles.failed,
         )
         self.majority_watch = MajorityWatch(config.id, config.lease_ms)
         self.queries = BrokerQueries(
@@ -211,27 +210,26 @@ class Broker(Actor):
             self.controllers,
             config.broadcasts,
             self.metadata,
-            self.replica_manager.open,
+            self.replicas,
         )
         self.producer_ids = ProducerIdPool(config.id, self.controllers)
-        self.reads = Reads(served, self._failed)
-        self.writes = Writes(served, self._appended, self._advance, self._failed)
+        self.reads = Reads(served, self.roles.failed)
+        self.writes = Writes(served, self._appended, self._advance, self.roles.failed)
         self.overtaking_guard = self.writes.guard
         self.corrupt_logs = CorruptLogs(
             config.id, self.controllers, self.replica_manager, self.lifecycle, self.metadata, self.writes.purgatory
         )
-        self.metrics = Metrics(config.id, self.replica_manager.open, self.lifecycle)
+        self.metrics = Metrics(config.id, self.replicas, self.lifecycle)
         self.coordinator_lookup = CoordinatorLookup(config.id, self.controllers, self.lifecycle, self.metadata)
         self.coordinator_logs = CoordinatorLogs(
-            served, self.metadata, self._appended, self._failed, config.coordinators
+            served, self.metadata, self._appended, self.roles.failed, config.coordinators
         )
-        self.producer_expiration = ProducerExpiration(config.id, self.replica_manager.open, self.metadata)
-        self.retention = Retention(config.id, self.replica_manager.open, self.metadata, self._start_moved, self._failed)
-        self.cleaner = Cleaner(config.id, self.replica_manager.open, self.metadata, self._touched, self._failed)
-        self.record_deletion = RecordDeletion(config.id, served, self.metadata, self._start_moved, self._failed)
+        self.producer_expiration = ProducerExpiration(config.id, self.replicas, self.metadata)
+        self.retention = Retention(config.id, self.replicas, self.metadata, self._start_moved, self.roles.failed)
+        self.cleaner = Cleaner(config.id, self.replicas, self.metadata, self._touched, self.roles.failed)
+        self.record_deletion = RecordDeletion(config.id, served, self.metadata, self._start_moved, self.roles.failed)
         self.disk_space = DiskSpace(config.id)
-        self._pending_roles = PendingRoles(config.id, config.roles_at_once)
-        self._reviews = RoundRobin(self.replica_manager.open, REVIEWS_PER_TICK)
+        self._reviews = RoundRobin(self.replicas, REVIEWS_PER_TICK)
         self._unsynced: dict[Partition, None] = {}
         self._flushed = Generation(0)  # of the last flush
         self._untold_of_flush: dict[Partition, None] = {}  # logs that have not counted the last flush yet
@@ -245,10 +243,10 @@ class Broker(Actor):
 
     # --- State for other parts of the node ---
 
-    image: Final[MetadataImage] = forwarded("metadata.image")  # the committed metadata as this broker has applied it
-    replicas: Final[dict[Partition, Replica]] = forwarded("replica_manager.open")
-    # The metadata offset of this process's registration; -1 before it.
-    broker_epoch: Final[int] = forwarded("lifecycle.broker_epoch")
+    @property
+    def broker_epoch(self) -> int:
+        """The metadata offset of this process's registration; -1 before it."""
+        return self.lifecycle.broker_epoch
 
     @property
     def serving(self) -> bool:
@@ -279,7 +277,7 @@ class Broker(Actor):
             for partition in self.fetchers.answered(sender, message, self.lifecycle.broker_epoch, ctx):
                 self._unsynced[partition] = None
                 self.cleaner.client_served()
-        elif type(message) is Produce and message.kafka_client and not self._pending_roles:
+        elif type(message) is Produce and message.kafka_client and not self.roles.pending:
             self.cleaner.client_served()  # Kafka clients name no leader epoch, so they never wait for metadata
             self.writes.produce(sender, message, ctx)
         else:
@@ -351,7 +349,7 @@ class Broker(Actor):
             case InternalTopicCreated():
                 self.coordinator_lookup.created(message, ctx)
             case DeleteRecords():
-                self._apply_roles_of(message, ctx)
+                self.roles.apply_for(message, ctx)
                 self.record_deletion.delete(sender, message, ctx)
             case GiveProducerId():
                 self.producer_ids.give(sender, message, self.broker_epoch, ctx)
@@ -409,7 +407,7 @@ class Broker(Actor):
                 self._serve_waiting(timer.number, ctx)
             case RolesTimer():
                 self._apply_pending_roles(ctx)
-            case StrayLogsTimer() if self._pending_roles:
+            case StrayLogsTimer() if self.roles.pending:
                 # Found logs may still be opened for waiting roles.
                 ctx.set_timer(StrayLogsTimer(), self.config.grace_ms)
             case StrayLogsTimer():
@@ -423,7 +421,7 @@ class Broker(Actor):
         if self.replica_manager.on_job(done):
             self._maybe_register(ctx)
             for partition in self.offline_replicas.reopened(ctx):
-                self._take_role(partition, ctx)
+                self.roles.take(partition, ctx)
             self._flush_replies(ctx)
             self.fetchers.poll(self.broker_epoch, ctx)
         elif self.cleaner.on_job(done, ctx):
@@ -454,7 +452,7 @@ class Broker(Actor):
             try:
                 changed, settled = _synced(replica, generation)
             except PARTITION_ERRORS as error:
-                self._failed(partition, error, ctx)
+                self.roles.failed(partition, error, ctx)
                 continue
             if settled:
                 self._unsynced.pop(partition, None)
@@ -472,7 +470,7 @@ class Broker(Actor):
         if unflushed:
             for partition, replica in list(self.replicas.items()):
                 if replica.log.directory in unflushed:
-                    self._failed(partition, StorageError(unflushed[replica.log.directory]), ctx)
+                    self.roles.failed(partition, StorageError(unflushed[replica.log.directory]), ctx)
 
     # --- Membership ---
 
@@ -506,7 +504,7 @@ class Broker(Actor):
         self.coordinator_logs.adopted(partitions, ctx)
         if partitions is None:
             partitions = sorted({*self.image.partitions, *self.replicas})
-        self._pending_roles.add(partitions, self.image)
+        self.roles.pending.add(partitions, self.image)
         if self.lifecycle.fenced and self.image.may_lead(self.me):
             # Just unfenced: renew the lease at once, since the controller may soon make this broker a leader.
             self.lifecycle.heartbeat(self.image.end, ctx)
@@ -517,133 +515,25 @@ class Broker(Actor):
 
     def _apply_pending_roles(self, ctx: Context) -> None:
         """Take over some of the waiting roles, and continue later. Other messages are handled in between."""
-        partitions = self._pending_roles.drain()
+        partitions = self.roles.pending.drain()
         for partition in partitions:
-            self._take_role(partition, ctx)
-        if self._pending_roles:
+            self.roles.take(partition, ctx)
+        if self.roles.pending:
             ctx.set_timer(RolesTimer(), 1)  # not 0, which would fire before other messages are handled
         self.follower_fetches.sessions.flush_replies(ctx)  # followers hear of a new role without delay
         self._flush_replies(ctx)
         self.fetchers.poll(self.broker_epoch, ctx)
         self.isr_maintenance.consider(partitions, ctx)
 
-    def _take_role(self, partition: Partition, ctx: Context) -> None:
-        """Apply the metadata of one partition. If this fails, the partition is taken offline on this broker."""
-        try:
-            self._reconcile(partition, ctx)
-        except PARTITION_ERRORS as error:
-            self._failed(partition, error, ctx)
-
-    def _failed(self, partition: Partition, error: Exception, ctx: Context) -> None:
-        """Handle an exception in code for one partition: its replica must not be used any more."""
-        replica = self.replicas.get(partition)
-        if isinstance(error, CorruptLog) and replica is not None:
-            self.corrupt_logs.mark_corrupt(replica, str(error), ctx)
-        else:
-            self.offline_replicas.take(partition, error, ctx)
-
-    def _abandon(self, replica: Replica, ctx: Context) -> None:
-        """Fail the waiting writes of a replica that is going offline, and end its role."""
-        self.writes.purgatory.fail(replica.partition, ErrorCode.KAFKA_STORAGE_ERROR)
-        self._leave_role(replica, ctx)
-
-    def _role_changed(self, partition: Partition) -> None:
-        """Let `flush_replies` answer all requests that wait for this partition."""
-        self.follower_fetches.sessions.appended(partition)
-        self.reads.committed(partition)
-
-    def _reconcile(self, partition: Partition, ctx: Context) -> None:
-        if self.controlled_shutdown.closed:
-            return
-        state = self.image.partitions.get(partition)
-        if state is None or self.me not in state.replicas:
-            self.offline_replicas.forget(partition)
-            replica = self.replicas.get(partition)
-            if replica is not None:
-                self._leave_role(replica, ctx)
-                self._role_changed(partition)
-                self.replica_manager.delete(partition, ctx)
-            return
-        self.offline_replicas.report(partition, ctx)
-        if partition in self.offline_replicas:
-            return
-        replica = self.replica_manager.ensure(state, self.image, ctx)
-        self._unsynced[partition] = None  # what an earlier process wrote may only be in the page cache
-        replica.log.date_segments(ctx.now)
-        if replica.damaged:
-            if self.corrupt_logs.is_still_counted(replica, state):
-                self.corrupt_logs.report(replica, ctx)
-                return
-            self._leave_role(replica, ctx)
-            replica = self.corrupt_logs.replace(replica, ctx)
-        if state.leader_epoch < replica.leader_epoch:
-            return
-        if state.leader_epoch == replica.leader_epoch and replica.leader == state.leader:
-            self._commit_isr(replica, ctx)
-            return
-        self._leave_role(replica, ctx)
-        if state.leader == self.me:
-            replica.lead(self.me, state, ctx.now)
-            ctx.emit(
-                events.BecameLeader(
-                    broker=self.me,
-                    partition=self.image.name(partition),
-                    epoch=state.leader_epoch,
-                    end=replica.log.end,
-                    hw=replica.hw,
-                    cause="the controller chose it",
-                )
-            )
-            self.coordinator_logs.began(replica, ctx)
-            self._advance(replica, ctx)
-        elif state.leader >= 0:
-            following = replica.follow(state, partial(self._lower, replica, ctx))
-            self.fetchers.follow(state.leader, following)
-        else:
-            replica.wait(state)
-        self._role_changed(partition)
-
-    def _commit_isr(self, replica: Replica, ctx: Context) -> None:
-        leading = replica.leading
-        if leading is None:
-            return
-        before = leading.min_insync
-        news = self.isr_maintenance.committed(replica, self.image.partitions[replica.partition], ctx)
-        if not news and leading.min_insync != before:  # the topic's min.insync.replicas was changed
-            self._advance(replica, ctx)
-
     def _isr_changed(self, replica: Replica, leading: PartitionLeaderRole, ctx: Context) -> None:
         if not leading.enough:
             self.writes.purgatory.fail(replica.partition, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
         self._advance(replica, ctx)
 
-    def _leave_role(self, replica: Replica, ctx: Context) -> None:
-        """End the role as leader or follower. Waiting clients get the new leader."""
-        partition = replica.partition
-        state = self.image.partitions.get(partition)
-        if replica.leading is not None:
-            self.coordinator_logs.ended(partition, ctx)
-            self.isr_proposals.settle(partition)
-            leader, epoch = (-1, -1) if state is None else (state.leader, state.leader_epoch)
-            self.writes.purgatory.fail(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, leader, epoch)
-            self.record_deletion.refuse(partition, ctx)
-        elif replica.following is not None:
-            self.fetchers.leave(replica.leader, partition)
-
     # --- Serving ---
 
-    def _apply_roles_of(self, request: Request | DeleteRecords, ctx: Context) -> None:
-        """Apply waiting role changes for the partitions in a request, before the request is handled."""
-        if not self._pending_roles:
-            return
-        waited = [partition for partition, _ in asked_for(request) if self._pending_roles.settle(partition)]
-        for partition in waited:
-            self._take_role(partition, ctx)
-        if waited:
-            self.fetchers.poll(self.broker_epoch, ctx)
-
     def _serve(self, sender: Address, request: Request, ctx: Context) -> None:
-        self._apply_roles_of(request, ctx)
+        self.roles.apply_for(request, ctx)
         match request:
             case Produce():
                 self.writes.produce(sender, request, ctx)
@@ -670,7 +560,7 @@ class Broker(Actor):
         try:
             self.retention.appended(replica, ctx)
         except PARTITION_ERRORS as error:
-            self._failed(replica.partition, error, ctx)
+            self.roles.failed(replica.partition, error, ctx)
 
     def _touched(self, replica: Replica) -> None:
         """The log of a replica waits for a flush."""
@@ -699,10 +589,7 @@ class Broker(Actor):
             if not leading.held:
                 self.writes.purgatory.complete(partition, hw, leading.epoch, replica.log.chain.start)
         except PARTITION_ERRORS as error:
-            self._failed(partition, error, ctx)
-
-    def _lower(self, replica: Replica, ctx: Context, offset: int) -> Generation | None:
-        return self.replica_manager.lower(replica, offset, ctx.disk)
+            self.roles.failed(partition, error, ctx)
 
     # --- Periodic work ---
 
@@ -714,7 +601,7 @@ class Broker(Actor):
         for replica in self._reviews.next()[0]:
             if replica.damaged:
                 if replica.partition in self.image.partitions and self._serving:
-                    self._take_role(replica.partition, ctx)
+                    self.roles.take(replica.partition, ctx)
             elif replica.leading is not None:
                 self.isr_maintenance.review(replica, replica.leading, self.config.replica_lag_ms, ctx)
         self.isr_maintenance.propose(ctx)

@@ -13,7 +13,7 @@ The changes have this order:
 - all others
 
 If a request arrives for a waiting partition, its role changes at once, before the request is handled
-(`Broker._apply_roles_of`).
+(`RoleChanges.apply_for`).
 
 So while one input is handled, a partition has either the old role or the new one. Requests that were already waiting,
 such as a delayed read or the records of a coordinator in this node, are still served in the old role. They learn of the
