@@ -21,8 +21,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ..storage.checkpoint import FORMAT_OF_LEVEL, read_identity, write_identity
 from ..storage.disk.interface import Disk, DiskFull, Generation, OutOfDescriptors
+from ..storage.identity import FORMAT_OF_LEVEL, read_identity, write_identity
 
 FIRST_RELEASE = {1: "0.2.0", 2: "0.3.0"}
 """For each level, the first release that knows it."""

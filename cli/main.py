@@ -43,7 +43,7 @@ _REFUSALS = (
     ("client.errors", "BarnabasError"),
     ("cluster.config.loading", "ConfigError"),
     ("cluster.directory.layout", "ClusterRefused"),
-    ("storage.checkpoint", "ForeignDirectory"),
+    ("storage.identity", "ForeignDirectory"),
     ("storage.disk.interface", "StorageError"),
     ("transport.errors", "TransportError"),
     ("cli.common.arguments", "WrongUsage"),

@@ -38,7 +38,7 @@ def register(commands: Commands) -> None:
 
 def run_verify(arguments: argparse.Namespace) -> int:
     nodes, copies, findings = examine(Path(arguments.data))
-    from ..storage.checkpoint import IDENTITY
+    from ..storage.identity import IDENTITY
     from .common.output import as_json, counted
     from .repair_advice import repairs
 
@@ -122,7 +122,7 @@ def _directories(directory: Path) -> dict[str, Path]:
     from ..cluster.directory.layout import ClusterRefused, read_formatted
     from ..cluster.directory.process_registry import living
     from ..cluster.launch.supervisor import pids
-    from ..storage.checkpoint import IDENTITY
+    from ..storage.identity import IDENTITY
 
     formatted = read_formatted(directory)
     if formatted is not None:

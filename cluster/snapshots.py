@@ -14,9 +14,9 @@ from typing import Self
 from msgspec.structs import replace
 
 from ..actors.broker.log_directories import key_of
-from ..storage.checkpoint import IDENTITY
 from ..storage.disk.interface import flush_now
 from ..storage.disk.real import RealDisk
+from ..storage.identity import IDENTITY
 from ..storage.log.log import Log
 from ..storage.log.recovery import RecoverLog
 from ..storage.log.segment import SEGMENT_NAME, SNAPSHOT_SUFFIX

@@ -21,8 +21,9 @@ from typing import NamedTuple
 import msgspec
 from crc32c import crc32c
 
-from .checkpoint import HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, ForeignDirectory, read_identity, read_offsets
+from .checkpoint import HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, read_offsets
 from .disk.interface import DiskReader
+from .identity import ForeignDirectory, read_identity
 from .log.leader_epochs import LeaderEpochCache
 from .log.producer_state import ProducerStates
 from .log.recovery import COMPACTION, EPOCH_CHECKPOINT, METADATA, NAMED, read_purged, read_start

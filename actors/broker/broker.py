@@ -27,8 +27,8 @@ from itertools import islice
 
 import msgspec
 
-from ...storage.checkpoint import read_clean_shutdown, remove_clean_shutdown
 from ...storage.disk.interface import Generation, StorageError
+from ...storage.identity import read_clean_shutdown, remove_clean_shutdown
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
 from ..messages.admin import DescribeConfigs, DescribeLogs, ListReassignments

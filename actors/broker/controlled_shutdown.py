@@ -18,8 +18,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...storage.checkpoint import CleanShutdown, write_clean_shutdown
 from ...storage.disk.interface import Generation
+from ...storage.identity import CleanShutdown, write_clean_shutdown
 from ...storage.log.log import Log
 from ..kernel import Context, Timer
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed

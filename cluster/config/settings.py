@@ -12,7 +12,7 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from ...storage.checkpoint import FORMAT_OF_LEVEL
+from ...storage.identity import FORMAT_OF_LEVEL
 from ...storage.limits import DEFAULT_MAP_BYTES, MAX_BATCH
 from .addresses import Endpoint, free_ports, parse_address
 

@@ -17,8 +17,8 @@ from msgspec.structs import replace
 
 from ...actors.metadata import snapshot
 from ...actors.quorum.log import DIRECTORY as METADATA_LOG
-from ...storage.checkpoint import FORMAT_OF_LEVEL, read_identity, write_identity
 from ...storage.disk.interface import Disk, DiskFull, Flushable, OutOfDescriptors, StorageError, flush_now
+from ...storage.identity import FORMAT_OF_LEVEL, read_identity, write_identity
 from ...storage.log.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 
 

@@ -3,7 +3,7 @@
     formatted = format_cluster(config)         # chooses ports and writes identities, or raises ClusterRefused
 
 The first `barnabas up` writes an identity into each node's directory: the cluster, the node, and the voters
-(`storage.checkpoint`). It also writes `DATA/cluster.json`, the configuration with the chosen ports, so that after a
+(`storage.identity`). It also writes `DATA/cluster.json`, the configuration with the chosen ports, so that after a
 restart the nodes listen where clients expect them.
 
 Later starts compare the identities. They refuse the directory of another cluster or node, and a changed list of voters.
@@ -21,7 +21,11 @@ import msgspec
 
 from ...actors.broker import boot_count
 from ...actors.quorum.voters import is_majority
-from ...storage.checkpoint import (
+from ...storage.disk.files import FileReader
+from ...storage.disk.interface import StorageError, flush_now
+from ...storage.disk.real import RealDisk
+from ...storage.disk.unsynced import LOCK, RESERVED
+from ...storage.identity import (
     IDENTITY,
     DirectoryIdentity,
     ForeignDirectory,
@@ -29,10 +33,6 @@ from ...storage.checkpoint import (
     read_identity,
     write_identity,
 )
-from ...storage.disk.files import FileReader
-from ...storage.disk.interface import StorageError, flush_now
-from ...storage.disk.real import RealDisk
-from ...storage.disk.unsynced import LOCK, RESERVED
 from ...storage.uuids import format_uuid
 from ..config.link_ports import link_ports
 from ..config.ports import chosen_ports, free_addresses

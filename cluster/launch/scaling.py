@@ -13,7 +13,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ...storage.checkpoint import DirectoryIdentity
+from ...storage.identity import DirectoryIdentity
 from ..config.ports import free_addresses
 from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.formatting import check_directory, identity_in, make_identity, new_id

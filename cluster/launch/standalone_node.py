@@ -19,8 +19,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ...storage.checkpoint import DirectoryIdentity
 from ...storage.disk.reserved_space import release_for_start
+from ...storage.identity import DirectoryIdentity
 from ...storage.uuids import format_uuid
 from ..config.addresses import free_ports
 from ..config.ports import kept_ports

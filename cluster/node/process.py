@@ -13,9 +13,9 @@ from pathlib import Path
 
 from ...actors.events.node import FaultsInjected
 from ...actors.kernel import Address, Event, address
-from ...storage.checkpoint import ForeignDirectory
 from ...storage.disk.flush import System
 from ...storage.disk.interface import StorageError
+from ...storage.identity import ForeignDirectory
 from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ended, Ending, NodeLoop
 from ..config.link_ports import LINKS

@@ -20,10 +20,10 @@ from contextlib import closing, suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 
-from ...storage.checkpoint import ForeignDirectory
 from ...storage.disk.flush import System
 from ...storage.disk.interface import FlushTask, StorageError
 from ...storage.disk.real import RealDisk
+from ...storage.identity import ForeignDirectory
 from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ending, NodeLoop
 from ..directory.formatting import claim_directory

@@ -12,9 +12,9 @@ from barnabas.actors.messages.envelope import METADATA, VERSION, Envelope
 from barnabas.actors.messages.produce import GiveProducerId, Produced, ProducedBatch
 from barnabas.actors.node import Node
 from barnabas.cluster.config.settings import Level
-from barnabas.storage.checkpoint import FORMAT_OF_LEVEL, DirectoryIdentity, read_identity, write_identity
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.identity import FORMAT_OF_LEVEL, DirectoryIdentity, read_identity, write_identity
 
 
 def test_each_level_has_a_release_a_format_and_a_value_in_the_cluster_file() -> None:

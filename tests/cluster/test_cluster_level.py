@@ -10,8 +10,8 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.bench.kafka_connection import Closed
 from barnabas.cli.main import main
 from barnabas.cluster.config import local
-from barnabas.storage.checkpoint import read_identity
 from barnabas.storage.disk.files import FileReader
+from barnabas.storage.identity import read_identity
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
 from barnabas.transport.kafka.messages.describe_acls import KEY as DESCRIBE_ACLS
 from barnabas.transport.kafka.messages.describe_acls import DescribeAclsRequest

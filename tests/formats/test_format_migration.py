@@ -8,9 +8,9 @@ from random import Random
 import pytest
 
 from barnabas.cluster.directory.format_migration import migrate
-from barnabas.storage.checkpoint import IDENTITY, read_clean_shutdown, read_identity
 from barnabas.storage.disk.interface import DiskFull, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.identity import IDENTITY, read_clean_shutdown, read_identity
 from barnabas.storage.log.recovery import RecoverLog
 from barnabas.storage.verify import verify_log
 

@@ -21,8 +21,8 @@ import pytest
 import barnabas
 from barnabas.cli.chaos import scenario
 from barnabas.cli.main import parser
-from barnabas.storage.checkpoint import FORMAT, read_identity
 from barnabas.storage.disk.files import FileReader
+from barnabas.storage.identity import FORMAT, read_identity
 from formats.example import contents, opened, produce_again, unpack
 from formats.public_names import command_names, event_names, missing, python_names
 from formats.session import play

@@ -7,7 +7,7 @@ import pytest
 
 from barnabas.actors.errors import LATER_ERRORS, ErrorCode
 from barnabas.actors.messages.envelope import VERSION
-from barnabas.storage.checkpoint import FORMAT_OF_LEVEL
+from barnabas.storage.identity import FORMAT_OF_LEVEL
 from formats.schemas import breaks, schemas, structs
 
 FILES = {level: Path(__file__).with_name(str(number)) / "schemas.json" for level, number in FORMAT_OF_LEVEL.items()}

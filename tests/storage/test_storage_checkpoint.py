@@ -10,25 +10,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.storage.checkpoint import (
+from barnabas.storage.checkpoint import RECOVERY_POINTS, decode_offsets, encode_offsets, read_offsets, write_offsets
+from barnabas.storage.disk.memory import MemoryDisk
+from barnabas.storage.identity import (
     CLEAN_SHUTDOWN,
     IDENTITY,
-    RECOVERY_POINTS,
     CleanShutdown,
     DirectoryIdentity,
     ForeignDirectory,
     check_identity,
-    decode_offsets,
-    encode_offsets,
     read_clean_shutdown,
     read_identity,
-    read_offsets,
     remove_clean_shutdown,
     write_clean_shutdown,
     write_identity,
-    write_offsets,
 )
-from barnabas.storage.disk.memory import MemoryDisk
 
 OFFSETS = st.dictionaries(
     st.tuples(st.text("abc._-9", min_size=1, max_size=8), st.integers(0, 99)), st.integers(0, 2**62), max_size=8

@@ -6,7 +6,8 @@ import pytest
 
 from barnabas.actors.broker.broker import Stop
 from barnabas.actors.broker.replicas import FLUSH_EVERY_MS
-from barnabas.storage.checkpoint import RECOVERY_POINTS, read_clean_shutdown, read_offsets
+from barnabas.storage.checkpoint import RECOVERY_POINTS, read_offsets
+from barnabas.storage.identity import read_clean_shutdown
 from barnabas.storage.log.recovery import RecoverLog
 from support.cluster_world import NODES, Cluster
 

@@ -26,8 +26,8 @@ from barnabas.cluster.launch.fork_server import delete
 from barnabas.cluster.launch.remote_launcher import RemoteLauncher
 from barnabas.cluster.launch.supervisor import prepare
 from barnabas.cluster.node.reports import NodeReport
-from barnabas.storage.checkpoint import read_identity
 from barnabas.storage.disk.files import FileReader
+from barnabas.storage.identity import read_identity
 from support.real_clusters import Home, eventually, home
 
 
