@@ -24,7 +24,6 @@ import msgspec
 
 from ..storage.disk.interface import Disk, Generation, JobId
 from ..storage.disk.jobs import Job
-from ..storage.forwarding import forwarded
 from .controlled_time import ControlledTime
 from .errors import LATER_ERRORS, with_known_errors
 from .kernel import (
@@ -76,8 +75,6 @@ class _Context(Context):
 
     __slots__ = ("_actor", "_node", "_timers", "disk", "incarnation", "lateness", "levels", "me", "random", "time")
 
-    now: Millis = forwarded("_node.now")
-    wall: Millis = forwarded("_node.wall")
     # Slots in place of the protocol's properties, because these values never change.
     me: Address
     incarnation: Incarnation
@@ -94,6 +91,14 @@ class _Context(Context):
         self.lateness, self.random, self.time, self.disk = node.lateness, node.random, node.time, node.disk
         self.levels = node.levels
         self._timers: dict[Timer, _TimerEntry] = {}
+
+    @property
+    def now(self) -> Millis:
+        return self._node.now
+
+    @property
+    def wall(self) -> Millis:
+        return self._node.wall
 
     def send(self, to: Address, message: Message, after: Generation | None = None) -> None:
         node = self._node

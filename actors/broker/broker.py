@@ -587,7 +587,7 @@ class Broker(Actor):
             self.record_deletion.progressed(replica, ctx)
             leading.held = not (leading.enough and self.lifecycle.holds_lease(ctx.now))
             if not leading.held:
-                self.writes.purgatory.complete(partition, hw, leading.epoch, replica.log.chain.start)
+                self.writes.purgatory.complete(partition, hw, leading.epoch, replica.log.start)
         except PARTITION_ERRORS as error:
             self.roles.failed(partition, error, ctx)
 

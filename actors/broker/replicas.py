@@ -257,8 +257,8 @@ class Replicas:
         if recovered is None:
             self._begin_anew(key, ctx.disk)
         log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)
-        log.chain.indexes.clear()
-        log.chain.tail.budget = log.chain.indexes.budget = self.cache_budget
+        log.indexes.clear()
+        log.tail.budget = log.indexes.budget = self.cache_budget
         log.cleaned = min(self._cleaned.get(key, 0), log.end)
         hw = self._watermarks.get(key, 0)
         replica = Replica(state.partition, topic.name, log, hw, min_insync, configs.max_message_bytes)
@@ -284,8 +284,8 @@ class Replicas:
         replica = self.open.pop(partition, None)
         if replica is None:
             return
-        replica.log.chain.tail.clear()
-        replica.log.chain.indexes.clear()
+        replica.log.tail.clear()
+        replica.log.indexes.clear()
         key = _key(replica)
         gone = retired_name(directory_of(*key), DELETED, ctx.random)
         if ctx.disk.list(replica.log.directory):

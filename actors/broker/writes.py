@@ -152,7 +152,7 @@ class Writes:
             return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=FULL, refused=True)
         data = _writable(batch.batch.data)
         log, rules, wall = replica.log, replica.record_rules, ctx.wall
-        settings = log.chain.settings
+        settings = log.settings
         try:
             header = check_incoming(data, min(replica.max_message_bytes, settings.max_batch_bytes))
             first = self._known(leading, header, request, ctx)
@@ -206,7 +206,7 @@ class Writes:
             return None
         log, partition = leading.log, leading.partition
         producers = log.producers
-        verdict = producers.check(header, log.chain.start, anywhere=request.kafka_client)
+        verdict = producers.check(header, log.start, anywhere=request.kafka_client)
         if verdict.check is _NEW and header.producer_id in producers.states:
             return None
         match verdict.check:

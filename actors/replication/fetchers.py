@@ -149,8 +149,8 @@ class Fetchers:
         """Append records, and take the high watermark. When the disk is almost full, the remaining space is reserved
         for metadata and internal topics.
         """
-        chain = following.log.chain
-        if part.records is None and part.log_start <= chain.start and part.purged <= chain.purged:
+        log = following.log
+        if part.records is None and part.log_start <= log.start and part.purged <= log.purged:
             following.append_fetched(part)  # only a high watermark, which the leader need not hear back
             fetcher.accepted(part.partition)
             return
@@ -165,7 +165,7 @@ class Fetchers:
             self._tell_bad(part.partition, fetcher.leader, str(error), ctx)
             fetcher.pause(part.partition, Millis(ctx.now + fetcher.retry_ms))
             return
-        if part.log_start > chain.start:
+        if part.log_start > log.start:
             follow(replica, part.log_start)
         fetcher.change(part.partition)
         rest_ms = self._quota.rest_ms(part.partition, size, ctx.now)

@@ -68,8 +68,8 @@ class FollowerFetches:
                 continue
             try:
                 if leading.check(wanted) is None:
-                    if wanted.offset == replica.log.chain.end and not replica.damaged:
-                        self.sessions.caught_up(session, wanted, replica.hw, replica.log.chain.start, ctx)
+                    if wanted.offset == replica.log.end and not replica.damaged:
+                        self.sessions.caught_up(session, wanted, replica.hw, replica.log.start, ctx)
                     moved = leading.fetched(fetch.replica, fetch.broker_epoch, wanted, ctx.now)
                     self._progressed(replica, leading, fetch.replica, moved, ctx)
             except PARTITION_ERRORS as failure:
@@ -139,15 +139,15 @@ class FollowerFetches:
             return FetchedPartition(partition, error, replica.leader_epoch, -1, -1)
         verdict = leading.check(wanted)
         if verdict is None:
-            chain, records = log.chain, None
-            if wanted.offset == chain.start and leading.cannot_compare(wanted):
+            records = None
+            if wanted.offset == log.start and leading.cannot_compare(wanted):
                 pass  # the follower gets only the log start, and deletes its records first
-            elif chain.end > wanted.offset and left > 0:
-                records = Payload(log.read(wanted.offset, left, limit=chain.end))
+            elif log.end > wanted.offset and left > 0:
+                records = Payload(log.read(wanted.offset, left, limit=log.end))
             elif wanted.hw >= replica.hw:
                 return None
             return FetchedPartition(
-                partition, _NONE, leading.epoch, replica.hw, chain.start, records=records, purged=chain.purged
+                partition, _NONE, leading.epoch, replica.hw, log.start, records=records, purged=log.purged
             )
         if isinstance(verdict, ErrorCode):
             producers = Payload(log.producers.before(log.start, MAX_PRODUCERS).encode(log.start))

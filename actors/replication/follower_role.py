@@ -42,18 +42,18 @@ class FollowerRole:
         """Return the next fetch for this partition; None while a truncation is pending, or while a crash could bring
         removed records back.
         """
-        log, chain = self.log, self.log.chain
+        log = self.log
         if self.truncating is not None or log.resetting:
             return None
         return FetchPartition(
             self.partition,
             self.epoch,
-            chain.end,
-            chain.epochs.latest,
+            log.end,
+            log.epochs.latest,
             log.durable_end,
             self.hw,
             log.durable_start,
-            chain.purged,
+            log.purged,
         )
 
     def diverged(self, epoch: int, end: int) -> None:
@@ -103,17 +103,17 @@ class FollowerRole:
         its end are ignored without an error: the leader has answered a second request that was sent before the first
         answer arrived (`Fetcher`).
         """
-        chain = self.log.chain
+        log = self.log
         records = b"" if answer.records is None else answer.records.data
         size = len(records)
-        if size and chain.start < chain.end and int.from_bytes(records[:8]) < chain.end:
+        if size and log.start < log.end and int.from_bytes(records[:8]) < log.end:
             return 0  # (an empty log may start in the middle of a batch)
-        if answer.purged > chain.purged:
-            chain.compact(answer.purged)
+        if answer.purged > log.purged:
+            log.compact(answer.purged)
         if size:
             self.log.append_replica(records)
         if answer.hw > self.hw:
-            self.hw = max(self.hw, min(answer.hw, chain.end))
+            self.hw = max(self.hw, min(answer.hw, log.end))
         return size
 
     def synced(self, generation: Generation) -> bool:

@@ -66,8 +66,7 @@ class LeaderRole:
     def check(self, wanted: FetchPartition) -> Divergence | ErrorCode | None:
         """Compare the follower's log with this one. Return None if it is a prefix."""
         log, offset = self.log, wanted.offset
-        chain = log.chain
-        if wanted.last_epoch == chain.epochs.latest and chain.start <= offset <= chain.end and chain.purged <= offset:
+        if wanted.last_epoch == log.epochs.latest and log.start <= offset <= log.end and log.purged <= offset:
             return None  # the usual case
         if wanted.last_epoch >= 0:
             epoch, end = log.epochs.end_offset_for(wanted.last_epoch, log.end)
@@ -86,10 +85,10 @@ class LeaderRole:
         """Whether `check` had nothing to compare the follower's records with: the follower's log ends at the start of
         this one, in an epoch that this log has deleted.
         """
-        chain = self.log.chain
-        if not 0 <= wanted.log_start < wanted.offset == chain.start:
+        log = self.log
+        if not 0 <= wanted.log_start < wanted.offset == log.start:
             return False
-        return wanted.last_epoch < chain.epochs.epoch_at(chain.start)
+        return wanted.last_epoch < log.epochs.epoch_at(log.start)
 
     def fetched(self, replica: int, broker_epoch: int, wanted: FetchPartition, now: Millis) -> bool:
         """Record a fetch that `check` has accepted. Return True if the progress has changed. After a restart of the
@@ -109,7 +108,7 @@ class LeaderRole:
         moved = (end != progress.end if lazy else durable != progress.durable) or wanted.log_start != progress.start
         progress.end, progress.durable, progress.start = end, durable, wanted.log_start
         self._note_caught_up(progress, end if lazy else durable, now)
-        progress.last_end = self.log.chain.end
+        progress.last_end = self.log.end
         progress.last_at = progress.fetched_at = now
         return new or moved
 
@@ -122,7 +121,7 @@ class LeaderRole:
         for progress in self.followers.values():
             if (progress.end if lazy else progress.durable) >= known:
                 progress.caught_up_at = now
-        self._known_end = self.log.chain.end
+        self._known_end = self.log.end
 
     def synced(self, replica: int, broker_epoch: int, durable: int, now: Millis) -> bool:
         """Record that more of a follower's log is durable. Return False if this is not new."""
@@ -159,7 +158,7 @@ class LeaderRole:
         """Record the time at which the follower last had all records of the leader (Kafka's rule for
         replica.lag.time.max.ms).
         """
-        end = self.log.chain.end
+        end = self.log.end
         if position >= end:
             progress.caught_up_at = progress.goal_at = now
             progress.goal_end = end

@@ -122,7 +122,7 @@ class Retention:
 
     def appended(self, replica: Replica, ctx: Context) -> None:
         """The log has grown: check whether it exceeds its size limit."""
-        active = replica.log.chain.segments[-1]
+        active = replica.log.segments[-1]
         active.written_at = ctx.now
         base, size = self._seen.get(replica.partition, (-1, 0))
         if base != active.base or active.size >= size:

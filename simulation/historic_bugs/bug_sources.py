@@ -41,7 +41,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "records-above-unchecked": (
         Change(
             "actors.replication.leader_role",
-            "return wanted.last_epoch < chain.epochs.epoch_at(chain.start)",
+            "return wanted.last_epoch < log.epochs.epoch_at(log.start)",
             "return False",
         ),
     ),
@@ -298,7 +298,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "empty-answer-forgets-epoch": (
         Change(
             "actors.replication.follower_role",
-            "            chain.epochs.latest,",
+            "            log.epochs.latest,",
             '            -1 if getattr(self, "idle", False) else log.last_epoch,',
         ),
         Change(

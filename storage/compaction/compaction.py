@@ -260,7 +260,7 @@ class LogCompaction:
         first, last = (
             (self._groups[0][0], self._groups[-1][-1]) if self._groups else (self._segments[0], self._segments[-1])
         )
-        return self.log.chain.has(first) and self.log.chain.has(last)  # a log loses segments only at its two ends
+        return self.log.has(first) and self.log.has(last)  # a log loses segments only at its two ends
 
     def _fail(self, why: str) -> None:
         if self.over:

@@ -28,12 +28,10 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from typing import Final
 
 import msgspec
 
 from ..disk.interface import Buffer, Disk, DiskFull, Generation
-from ..forwarding import forwarded
 from ..records.batch import BatchHeader, InvalidBatch, check_crc, iter_headers, parse_header, patch
 from ..uuids import format_uuid
 from .leader_epochs import LeaderEpochCache
@@ -80,49 +78,32 @@ def encode_metadata(topic_id: bytes) -> bytes:
     return f"version: 0\ntopic_id: {format_uuid(topic_id)}".encode()
 
 
-class Log:
+class Log(SegmentChain):
     """The log of one partition. Create it with `Log.open`. It belongs to a single actor.
 
-    The log itself appends, truncates, and knows what is durable. Its parts do the rest, and none of them knows the log.
+    The log itself appends, truncates, and knows what is durable. Its parts do the rest, and see only its base class.
     """
-
-    settings: Final[LogSettings] = forwarded("chain.settings")
-    start: Final[int] = forwarded("chain.start")
-    end: Final[int] = forwarded("chain.end")
-    epochs: Final[LeaderEpochCache] = forwarded("chain.epochs")
-    segments: Final[list[Segment]] = forwarded("chain.segments")
-    size_bytes: Final[int] = forwarded("chain.size_bytes")
-    purged: Final[int] = forwarded("chain.purged")
-    compacted: Final[bool] = forwarded("chain.compacted")
-    producers: Final[ProducerStates] = forwarded("_snapshots.producers")
-    snapshots: Final[list[int]] = forwarded("_snapshots.offsets")
-    read_to: Final[int] = forwarded("_reader.read_to")
-    swapping: Final[bool] = forwarded("_swapper.swapping")
-    durable_start: Final[int] = forwarded("_trimmer.durable_start")
 
     def __init__(
         self, disk: Disk, directory: str, topic_id: bytes, settings: LogSettings, recovered: Recovered
     ) -> None:
-        self.chain = chain = SegmentChain(disk, directory, settings, recovered)
+        super().__init__(disk, directory, settings, recovered)
         self._snapshots = ProducerSnapshots(disk, directory, recovered)
-        self._reader = LogReader(chain)
-        self._swapper = SegmentSwapper(chain)
-        self._trimmer = Trimmer(chain, self._snapshots, self._swapper, clean=recovered.clean)
+        self._reader = LogReader(self)
+        self._swapper = SegmentSwapper(self)
+        self._trimmer = Trimmer(self, self._snapshots, self._swapper, clean=recovered.clean)
 
         # These methods are those of the parts, so that no call lies in between.
         self.read = self._reader.read
         self.batches_from = self._reader.batches_from
         self.offset_for_time = self._reader.offset_for_time
         self.newest = self._reader.newest
-        self.locate = Locator(chain, self._reader).locate
-        self.compact = chain.compact
+        self.locate = Locator(self, self._reader).locate
         self.replace_group = self._swapper.replace_group
         self.advance_start = self._trimmer.advance_start
         self.date_segments = self._trimmer.date_segments
         self.expired_before = self._trimmer.expired_before
 
-        self.disk = disk
-        self.directory = directory
         self.cleaned = 0  # the cleaner has processed all records below this offset
         self.topic_id = topic_id
         self.lazy = settings.durability == "os"  # written records count as durable at once, and writes request no flush
@@ -174,9 +155,7 @@ class Log:
         a process that crashes often would have more to read at each start.
         """
         known = max(recovered.snapshots, default=recovered.start)
-        return min(
-            max(0, recovered.end - known) * self.chain.settings.batch_cost, self.chain.settings.snapshot_interval
-        )
+        return min(max(0, recovered.end - known) * self.settings.batch_cost, self.settings.snapshot_interval)
 
     def _repair(self, recovered: Recovered) -> None:
         """Make the files match the result of recovery, and flush them: the previous process may have left any of them
@@ -184,42 +163,62 @@ class Log:
 
         Its last operation may have been a truncation, so a segment that ends at the recovery point is flushed too.
         """
-        chain = self.chain
         for path in recovered.doomed:
             self.disk.delete(path)
-        self._safe_end = min(recovered.durable, chain.end)
-        for number, segment in enumerate(chain.segments):
+        self._safe_end = min(recovered.durable, self.end)
+        for number, segment in enumerate(self.segments):
             segment.created = Generation(0)
             if not recovered.clean and segment.end >= self._safe_end:
                 segment.created = self.disk.truncate(segment.path, segment.size)
-            chain.cut_index(segment)
-            if number < len(chain.segments) - 1:
-                chain.save_index(segment, lazy=False)
+            self.cut_index(segment)
+            if number < len(self.segments) - 1:
+                self.save_index(segment, lazy=False)
                 segment.unload()
             if segment.path != log_path(self.directory, segment.base):
                 self._swapper.rename_later(segment)
-        if recovered.clean or not (chain.segments or chain.start):
+        if recovered.clean or not (self.segments or self.start):
             return
         for offset, snapshot in recovered.missing:
             self.disk.replace(snapshot_path(self.directory, offset), snapshot)
             self._snapshots.offsets.append(offset)
-        chain.write_epochs(chain.epochs)
-        if chain.start:
+        self.write_epochs(self.epochs)
+        if self.start:
             self._trimmer.resume()
-        self._unsynced.append((self.disk.flush_lazy(self.directory), chain.end))
+        self._unsynced.append((self.disk.flush_lazy(self.directory), self.end))
 
     def configure(self, settings: LogSettings) -> None:
         """Apply new settings after the topic's config has changed."""
-        chain = self.chain
         was_lazy = self.lazy
-        chain.settings = settings
+        self.settings = settings
         if settings.compacted:
-            chain.compact(0)
-        self.lazy = chain.settings.durability == "os"
+            self.compact(0)
+        self.lazy = self.settings.durability == "os"
         if was_lazy and not self.lazy:
-            self._unsynced.append((self.disk.flush_lazy(self.directory), chain.end))
+            self._unsynced.append((self.disk.flush_lazy(self.directory), self.end))
 
     # State
+
+    @property
+    def producers(self) -> ProducerStates:
+        return self._snapshots.producers
+
+    @property
+    def snapshots(self) -> list[int]:
+        """The offsets of the producer snapshots."""
+        return self._snapshots.offsets
+
+    @property
+    def read_to(self) -> int:
+        """The offset after the last batch that the last read returned."""
+        return self._reader.read_to
+
+    @property
+    def swapping(self) -> bool:
+        return self._swapper.swapping
+
+    @property
+    def durable_start(self) -> int:
+        return self._trimmer.durable_start
 
     @property
     def resetting(self) -> bool:
@@ -243,7 +242,7 @@ class Log:
         """The end of the records that count as durable. With durability "os" that is the log end."""
         if self._reset_generation is not None:
             return 0
-        safe, end = self._safe_end, self.chain.end
+        safe, end = self._safe_end, self.end
         return end if self.lazy or safe > end else safe
 
     @property
@@ -253,17 +252,17 @@ class Log:
         """
         if self._reset_generation is not None:
             return 0
-        return min(self._safe_end, self.chain.end)
+        return min(self._safe_end, self.end)
 
     @property
     def unflushed(self) -> bool:
         """Whether there are lazy writes for which no flush was requested."""
-        return self.lazy and self.chain.end > (self._unsynced[-1][1] if self._unsynced else self._safe_end)
+        return self.lazy and self.end > (self._unsynced[-1][1] if self._unsynced else self._safe_end)
 
     @property
     def last_epoch(self) -> int:
         """The newest leader epoch. Only a leader's log may be without a batch of this epoch."""
-        return self.chain.epochs.latest
+        return self.epochs.latest
 
     # Appending
 
@@ -273,16 +272,15 @@ class Log:
 
         Call `check_incoming` and `producers.check` first.
         """
-        chain = self.chain
         data = bytearray(batch) if isinstance(batch, bytes) else batch
-        patch(data, chain.end, epoch)
+        patch(data, self.end, epoch)
         header = parse_header(data)
         assert header.size == len(data), f"a batch of {header.size} bytes expected, {len(data)} bytes found"
-        assert len(data) <= chain.settings.max_batch_bytes, f"a batch of {header.size} bytes is above the limit"
-        if epoch != chain.epochs.latest:
+        assert len(data) <= self.settings.max_batch_bytes, f"a batch of {header.size} bytes is above the limit"
+        if epoch != self.epochs.latest:
             self.assign_epoch(epoch)
         appended = self._write(data, [header], now_ms)
-        chain.tail.add(appended.base_offset, appended.last_offset, data)
+        self.tail.add(appended.base_offset, appended.last_offset, data)
         return appended
 
     def append_replica(self, data: Buffer) -> Appended:
@@ -291,13 +289,12 @@ class Log:
 
         An empty log may begin inside of a batch, if records were deleted up to an offset within this batch.
         """
-        chain = self.chain
         headers: list[BatchHeader] = []
-        expected, epoch, most = chain.end, chain.epochs.epoch_at(chain.end - 1), chain.settings.max_batch_bytes
+        expected, epoch, most = self.end, self.epochs.epoch_at(self.end - 1), self.settings.max_batch_bytes
         for position, header in iter_headers(data):
-            if not headers and not chain.segments and header.base_offset < chain.start == expected < header.next_offset:
+            if not headers and not self.segments and header.base_offset < self.start == expected < header.next_offset:
                 expected = header.base_offset
-            fault = chain_fault(header, expected, epoch, chain.purged >= 0)
+            fault = chain_fault(header, expected, epoch, self.purged >= 0)
             if fault:
                 raise InvalidBatch("malformed", f"{self.directory} cannot take what follows {expected - 1}: {fault}")
             if len(data) > most and header.size > most:
@@ -308,38 +305,36 @@ class Log:
             expected, epoch = header.next_offset, header.leader_epoch
         if not headers:
             raise InvalidBatch("too_short", "there is no batch to append")
-        epochs = chain.epochs
+        epochs = self.epochs
         if not headers[0].leader_epoch == headers[-1].leader_epoch == epochs.latest:
             epochs = self._epochs_with(headers)
-            chain.write_epochs(epochs)
+            self.write_epochs(epochs)
         appended = self._write(data, headers, headers[-1].max_timestamp)
         if len(data) > FOLLOWER_CACHE_BYTES:
-            chain.tail.clear()
+            self.tail.clear()
         else:
             content, position = bytes(data), 0
             for header in headers:
                 end = position + 12 + header.length
-                chain.tail.add(header.base_offset, header.base_offset + header.last_offset_delta, content[position:end])
+                self.tail.add(header.base_offset, header.base_offset + header.last_offset_delta, content[position:end])
                 position = end
-        chain.epochs = epochs
+        self.epochs = epochs
         return appended
 
     def _epochs_with(self, headers: list[BatchHeader]) -> LeaderEpochCache:
         """Return the epoch cache as it is after an append of these batches. They replace an epoch at the end that has
         no records.
         """
-        chain = self.chain
-        epochs = LeaderEpochCache(chain.epochs.entries)
+        epochs = LeaderEpochCache(self.epochs.entries)
         if epochs.latest != headers[0].leader_epoch:
-            epochs.truncate_from_end(chain.end)
+            epochs.truncate_from_end(self.end)
         for header in headers:
             # A compacted log may begin with a gap, so the epoch may really begin later. A start that is too early is
             # safe: followers truncate more than necessary, and never less.
-            epochs.assign(header.leader_epoch, header.base_offset if epochs.entries else chain.start)
+            epochs.assign(header.leader_epoch, header.base_offset if epochs.entries else self.start)
         return epochs
 
     def _write(self, data: Buffer, headers: list[BatchHeader], now_ms: int) -> Appended:
-        chain = self.chain
         size = len(data)
         segment = self._segment_for(headers, size, now_ms)
         generation = self.disk.append(segment.path, data, lazy=self.lazy)
@@ -348,26 +343,25 @@ class Log:
         for header in headers:
             segment.note(header)
             self._snapshots.producers.apply(header)
-        chain.end = end = segment.end
+        self.end = end = segment.end
         counted = size // LAZY_SNAPSHOT_DIVISOR if self.lazy else size
-        self._since_snapshot += counted + chain.settings.batch_cost * len(headers)
+        self._since_snapshot += counted + self.settings.batch_cost * len(headers)
         self.bytes_in += size
         if not self.lazy:
             self._unsynced.append((generation, end))
         elif self._flush_next:
             self.flush()
         if segment.index is not None and len(segment.index.offsets) - segment.index_saved >= LAZY_ENTRIES:
-            chain.save_index(segment, lazy=True)
+            self.save_index(segment, lazy=True)
         return Appended(headers[0].base_offset, end - 1, generation, size)
 
     def assign_epoch(self, epoch: int) -> Generation | None:
         """Begin `epoch` at the end of the log, as leader. Returns None if the epoch has begun already."""
-        chain = self.chain
-        epochs = LeaderEpochCache(chain.epochs.entries)
-        if not epochs.assign(epoch, chain.end):
+        epochs = LeaderEpochCache(self.epochs.entries)
+        if not epochs.assign(epoch, self.end):
             return None
-        generation = chain.write_epochs(epochs)
-        chain.epochs = epochs
+        generation = self.write_epochs(epochs)
+        self.epochs = epochs
         return generation
 
     # Segments, indexes and producer snapshots
@@ -376,63 +370,60 @@ class Log:
         """Return the segment for the next batches. Rolls the active segment if it is full, too old, or out of relative
         offsets.
         """
-        chain = self.chain
-        if chain.segments:
-            active, last = chain.segments[-1], headers[-1]
+        if self.segments:
+            active, last = self.segments[-1], headers[-1]
             # As in Kafka, the age is measured between records. By the clock, each old batch would get its own segment.
             newest = last.max_timestamp if last.max_timestamp >= 0 else now_ms
             age = newest - active.first_timestamp if active.first_timestamp >= 0 else 0
             if active.size and (
-                active.size + size > chain.settings.segment_bytes
-                or age > chain.settings.segment_ms
+                active.size + size > self.settings.segment_bytes
+                or age > self.settings.segment_ms
                 or last.base_offset + last.last_offset_delta - active.base > MAX_RELATIVE
             ):
                 self._seal(active)
-            elif self._since_snapshot >= chain.settings.snapshot_interval:
+            elif self._since_snapshot >= self.settings.snapshot_interval:
                 self._snapshot(active)
             elif active.index is not None:
                 return active
-        if not chain.segments or (chain.segments[-1].size and chain.segments[-1].index is None):
-            base = min(chain.end, headers[0].base_offset)
-            if not chain.segments and base < chain.end and self._snapshots.offsets:
+        if not self.segments or (self.segments[-1].size and self.segments[-1].index is None):
+            base = min(self.end, headers[0].base_offset)
+            if not self.segments and base < self.end and self._snapshots.offsets:
                 # The log starts inside of this batch, but the segment begins with the whole batch.
                 self._snapshots.write_first(base)
-            chain.add(base)
-        return chain.segments[-1]
+            self.add(base)
+        return self.segments[-1]
 
     def roll(self) -> None:
         """Seal the active segment, so that retention can delete all of its records later."""
-        chain = self.chain
-        if chain.segments and chain.segments[-1].size:
-            self._seal(chain.segments[-1])
-            active = chain.add(chain.end)
+        if self.segments and self.segments[-1].size:
+            self._seal(self.segments[-1])
+            active = self.add(self.end)
             active.created = self.disk.append(active.path, b"")
             if not self.lazy:
-                self._unsynced.append((active.created, chain.end))
+                self._unsynced.append((active.created, self.end))
 
     def _seal(self, segment: Segment) -> None:
         segment.seal()
         self._snapshot(segment)
         if self.lazy:
-            self._unsynced.append((self.disk.flush_lazy(segment.path), self.chain.end))
+            self._unsynced.append((self.disk.flush_lazy(segment.path), self.end))
         segment.unload()
 
     def _snapshot(self, segment: Segment) -> None:
         """Write a producer snapshot at the log end, and flush it together with the index entries below it."""
-        chain = self.chain
         self._since_snapshot = 0
-        if not chain.save_index(segment, lazy=False) or chain.end == 0:
+        if not self.save_index(segment, lazy=False) or self.end == 0:
             return
         self.disk.flush_lazy(index_path(self.directory, segment.base))
         self.disk.flush_lazy(timeindex_path(self.directory, segment.base))
         try:
-            self.disk.replace(snapshot_path(self.directory, chain.end), self._snapshots.producers.encode(chain.end))
+            self.disk.replace(snapshot_path(self.directory, self.end), self._snapshots.producers.encode(self.end))
         except DiskFull:
             return
         self._flush_next = self.lazy
-        if chain.end not in self._snapshots.offsets:
-            self._snapshots.offsets.append(chain.end)
-        bases = {*chain.bases, chain.end}
+        if self.end not in self._snapshots.offsets:
+            self._snapshots.offsets.append(self.end)
+        bases = {*self.bases, self.end}
         between = [offset for offset in self._snapshots.offsets if offset not in bases]
         for offset in between[:-2]:
             self._snapshots.drop(offset)
@@ -447,12 +438,11 @@ class Log:
         """Return the log end after a `truncate_to(offset)`: the end of the last batch that is completely below
         `offset`.
         """
-        chain = self.chain
-        if offset >= chain.end:
-            return chain.end
-        if not chain.compacted:
+        if offset >= self.end:
+            return self.end
+        if not self.compacted:
             return min(offset, next(self.batches_from(offset)).base_offset)
-        segment = chain.segments[max(0, bisect_left(chain.bases, offset) - 1)]
+        segment = self.segments[max(0, bisect_left(self.bases, offset) - 1)]
         ends = [header.next_offset for _, header in self._reader.walk(segment, segment.base)]
         return max((end for end in ends if end <= offset), default=min(offset, segment.base))
 
@@ -461,50 +451,48 @@ class Log:
 
         The caller must first lower the recovery point to that offset durably.
         """
-        chain = self.chain
-        assert offset >= chain.start, f"truncation to {offset} of a log that begins at {chain.start}"
-        epochs = LeaderEpochCache(chain.epochs.entries)
-        if offset < chain.end:
+        assert offset >= self.start, f"truncation to {offset} of a log that begins at {self.start}"
+        epochs = LeaderEpochCache(self.epochs.entries)
+        if offset < self.end:
             self._truncate(offset)
-        if epochs.truncate_from_end(chain.end):
-            chain.write_epochs(epochs)
-            chain.epochs = epochs
+        if epochs.truncate_from_end(self.end):
+            self.write_epochs(epochs)
+            self.epochs = epochs
         return self.disk.flush_lazy(self.directory)
 
     def _truncate(self, offset: int) -> None:
-        chain = self.chain
         self._swapper.abandon_beyond(offset)
         # Lowered first, because an error may interrupt the truncation at any step.
         self._safe_end = min(self._safe_end, offset)
-        while len(chain.segments) > 1 and chain.segments[-1].base >= offset:
-            chain.delete(len(chain.segments) - 1)
-        segment = chain.segments[-1]
-        size, chain.end = segment.size, min(segment.end, offset)
-        chain.indexes.forget([segment])
+        while len(self.segments) > 1 and self.segments[-1].base >= offset:
+            self.delete(len(self.segments) - 1)
+        segment = self.segments[-1]
+        size, self.end = segment.size, min(segment.end, offset)
+        self.indexes.forget([segment])
         self._resume(segment, offset, size)
         if segment.created is not None and segment.size < size:
             self.disk.truncate(segment.path, segment.size)
-        chain.cut_index(segment)
-        chain.end = min(segment.end, chain.end)
-        self.cleaned = min(self.cleaned, chain.end)
-        chain.cursors.clear()
-        chain.tail.truncate(chain.end)
-        self._safe_end = min(self._safe_end, chain.end)
-        self._unsynced = deque((generation, min(end, chain.end)) for generation, end in self._unsynced)
+        self.cut_index(segment)
+        self.end = min(segment.end, self.end)
+        self.cleaned = min(self.cleaned, self.end)
+        self.cursors.clear()
+        self.tail.truncate(self.end)
+        self._safe_end = min(self._safe_end, self.end)
+        self._unsynced = deque((generation, min(end, self.end)) for generation, end in self._unsynced)
         self._since_snapshot = 0
-        for taken in [taken for taken in self._snapshots.offsets if taken > chain.end]:
+        for taken in [taken for taken in self._snapshots.offsets if taken > self.end]:
             self._snapshots.drop(taken)
         self._replay()
 
     def _resume(self, segment: Segment, offset: int, size: int) -> None:
         try:
-            segment.resume(self.disk, offset, size, self.chain.compacted)
+            segment.resume(self.disk, offset, size, self.compacted)
         except BadBatch as bad:
             raise self._reader.corrupt(bad.offset, bad.sentence) from None
 
     def _replay(self) -> None:
         """Compute the producer states from the newest readable snapshot and the batch headers after it."""
-        start = self._snapshots.restore(self.chain.start)
+        start = self._snapshots.restore(self.start)
         for header in self.batches_from(start):
             self._snapshots.producers.apply(header)
 
@@ -516,22 +504,21 @@ class Log:
         when the reset is durable. From then on no old value can come back whose tombstone the leader has already
         removed.
         """
-        chain = self.chain
         self._swapper.abandon()
-        self._purged_after_reset = max(purged, chain.purged)
+        self._purged_after_reset = max(purged, self.purged)
         self._safe_end = 0
-        while chain.segments:
-            chain.delete(len(chain.segments) - 1)
+        while self.segments:
+            self.delete(len(self.segments) - 1)
         for taken in list(self._snapshots.offsets):
             self._snapshots.drop(taken)
-        chain.start = chain.end = self._safe_end = offset
+        self.start = self.end = self._safe_end = offset
         self._trimmer.reset()
         self.cleaned = 0
         self._unsynced.clear()
-        chain.cursors.clear()
-        chain.tail.clear()
-        self._snapshots.producers, chain.epochs = producers or ProducerStates(), LeaderEpochCache()
-        chain.write_epochs(chain.epochs)
+        self.cursors.clear()
+        self.tail.clear()
+        self._snapshots.producers, self.epochs = producers or ProducerStates(), LeaderEpochCache()
+        self.write_epochs(self.epochs)
         if self._snapshots.producers.states:
             self._snapshots.write_first(offset)
         self._reset_generation = self._trimmer.write_start(offset)
@@ -551,7 +538,7 @@ class Log:
 
     def flushed_with(self, generation: Generation) -> None:
         """Note that a flush with this generation covers all records up to the present log end."""
-        self._unsynced.append((generation, self.chain.end))
+        self._unsynced.append((generation, self.end))
         self._flush_next = False
 
     def synced(self, generation: Generation) -> bool:
@@ -561,8 +548,8 @@ class Log:
         before, reset = self.durable_end, self._reset_generation
         if self._reset_generation is not None and generation >= self._reset_generation:
             self._reset_generation = None
-            if self._purged_after_reset > self.chain.purged:
-                self.chain.compact(self._purged_after_reset)
+            if self._purged_after_reset > self.purged:
+                self.compact(self._purged_after_reset)
         while self._unsynced and self._unsynced[0][0] <= generation:
             self._safe_end = max(self._safe_end, self._unsynced.popleft()[1])
         self._swapper.synced(generation)
@@ -575,6 +562,5 @@ class Log:
         """Write the snapshot and the indexes that make the next start fast. Then request a flush of everything; see
         `flushed_with`.
         """
-        chain = self.chain
-        if chain.segments and chain.segments[-1].index is not None:
-            self._snapshot(chain.segments[-1])
+        if self.segments and self.segments[-1].index is not None:
+            self._snapshot(self.segments[-1])

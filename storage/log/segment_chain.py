@@ -1,6 +1,6 @@
 """The segments of one log, in the order of their offsets, with their indexes and leader epochs.
 
-All parts of a `Log` work on the same chain. The chain knows none of them, and does not know what is durable.
+It is the base class of `Log`, whose parts work on it. The chain knows none of them, and does not know what is durable.
 """
 
 from __future__ import annotations

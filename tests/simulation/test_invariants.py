@@ -284,7 +284,7 @@ def p14_epoch(calm: Calm) -> None:
 
 
 def p14_end(calm: Calm) -> None:
-    calm.replica(calm.follower).log.chain.end += 1
+    calm.replica(calm.follower).log.end += 1
     calm.look(calm.follower)
 
 

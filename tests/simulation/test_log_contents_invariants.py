@@ -115,7 +115,7 @@ def p25_tombstone(living: Living) -> None:
     host = living.forge_record(None)
     for replica in replicas_of(host).values():
         log: Any = replica.log
-        log.chain.purged = min(log.purged, 0)
+        log.purged = min(log.purged, 0)
     living.look(host)
 
 
@@ -168,7 +168,7 @@ def deleted(living: Living) -> None:
 def start(living: Living) -> None:
     partition = living.partition_of("expiring")
     log: Any = replicas_of(living.leader_of(partition))[partition].log
-    log.chain.start += 1
+    log.start += 1
     living.lives._moved.clear()
     living.lives.at_rest(living.world)
 

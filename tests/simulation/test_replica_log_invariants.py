@@ -98,10 +98,10 @@ def test_a_half_truncated_log_is_no_violation_once_its_broker_knows_of_the_damag
     host = stage.world.hosts[stage.others(stage.leader)[0]]
     replica = replicas_of(host)[stage.partition]
     stage.oracle.lossy.add(host.name)
-    replica.log.chain.end += 1
+    replica.log.end += 1
     with pytest.raises(Violation, match="P14"):
         stage.copies.handled(stage.world, host)
-    replica.log.chain.end += 1
+    replica.log.end += 1
     replica.damaged = "expected a batch"
     stage.copies.handled(stage.world, host)
     assert stage.copy(host.name).blind

@@ -18,7 +18,6 @@ from ...actors.messages.envelope import Partition, TopicId
 from ...actors.metadata.image import MetadataImage
 from ...actors.metadata.state import BrokerState, PartitionState, TopicState
 from ...actors.replication.replica import Replica
-from ...storage.forwarding import forwarded
 from ...storage.uuids import format_uuid, parse_uuid
 from ..endpoints import host_and_port
 from .wire import NO_UUID
@@ -73,8 +72,13 @@ class MetadataView:
         self.cluster_id = cluster_id
         self.listener = listener
 
-    image: MetadataImage = forwarded("_broker.image")
-    overtaking_guard: OvertakingGuard = forwarded("_broker.overtaking_guard")
+    @property
+    def image(self) -> MetadataImage:
+        return self._broker.image
+
+    @property
+    def overtaking_guard(self) -> OvertakingGuard:
+        return self._broker.overtaking_guard
 
     @property
     def serving(self) -> bool:

@@ -62,12 +62,12 @@ class Pair(Cluster):
 
 def roll(replica: Replica) -> None:
     """The next record needs a new segment."""
-    replica.log.chain.settings = replica.log.settings.__class__(segment_bytes=1)
+    replica.log.settings = replica.log.settings.__class__(segment_bytes=1)
 
 
 def forget(replica: Replica) -> None:
     """Empty the cache, so that the next read must use the file."""
-    replica.log.chain.tail.clear()
+    replica.log.tail.clear()
 
 
 @pytest.mark.parametrize(

@@ -143,7 +143,7 @@ def test_who_does_not_lead_says_who_does() -> None:
 
 def test_damage_is_told_and_nothing_is_served() -> None:
     bench = Bench("abc")
-    bench.replica.log.chain.tail.clear()
+    bench.replica.log.tail.clear()
     disk = bench.ctx.disk
     assert isinstance(disk, MemoryDisk)
     disk.corrupt(f"orders-0/{0:020d}.log", len(batch("a")) - 1, 0)

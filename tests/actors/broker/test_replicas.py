@@ -532,7 +532,7 @@ def test_the_tail_caches_of_all_replicas_share_one_budget() -> None:
     for log in logs:
         log.append(bytes(data), 0, WALL_MS)
     fitting = MAX_CACHED_BYTES // len(data)
-    assert [log.chain.tail.covers(0) for log in logs] == [False] * (80 - fitting) + [True] * fitting
+    assert [log.tail.covers(0) for log in logs] == [False] * (80 - fitting) + [True] * fitting
     assert len(logs[0].read(0, 2 << 20, limit=1)) == len(data)
     for partition in metadata.partitions:
         replicas.delete(partition, ctx)

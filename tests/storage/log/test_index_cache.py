@@ -12,7 +12,7 @@ def test_readers_of_many_old_segments_stay_within_the_budget_and_get_every_recor
     logs = []
     for seed in range(6):
         keeper = Keeper(seed, replace(SMALL, compacted=False, tail_cache_bytes=0))
-        keeper.log.chain.indexes.budget = budget
+        keeper.log.indexes.budget = budget
         for number in range(60):
             keeper.write((f"k{number}", "v"))
         logs.append(keeper.log)
