@@ -240,7 +240,3 @@ class Actor:
 
     def on_turn_end(self, ctx: Context) -> None:
         """The node has handled all inputs that arrived together. One message can now answer several of them."""
-
-    def describe(self) -> msgspec.Struct | None:
-        """Return a description of the state for dashboards and tests. It must not refer to mutable objects."""
-        return None

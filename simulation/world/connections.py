@@ -98,12 +98,6 @@ class SimulatedConnection(msgspec.Struct, eq=False):
         return f"@{self.source}#{self.number}"
 
 
-Deliver = Callable[[Host, list[bytes], str], None]
-"""A function that delivers frames to a host. The last argument is the origin: the name of a host, or a route for the
-reply.
-"""
-
-
 class Pump(Protocol):
     """The parts of `World` that connections use."""
 
