@@ -31,7 +31,7 @@ from ...storage.disk.interface import Generation, StorageError
 from ...storage.identity import read_clean_shutdown, remove_clean_shutdown
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
-from ..messages.admin import DescribeConfigs, DescribeLogs, ListReassignments
+from ..messages.admin import AdminQuery
 from ..messages.brokers import HeartbeatReply, PartitionsAltered, ProducerIdsReserved, Registered
 from ..messages.consume import Consume, FindOffsets
 from ..messages.coordinator_logs import AppendRecords
@@ -336,7 +336,7 @@ class Broker(Actor):
             case AppendRecords():
                 self.cleaner.client_served()
                 self.coordinator_logs.append(sender, message, ctx)
-            case FetchLeadership() | Describe() | DescribeConfigs() | ListReassignments() | DescribeLogs():
+            case FetchLeadership() | Describe() | AdminQuery():
                 leased = self.lifecycle.holds_lease(ctx.now)
                 self.queries.answer(sender, message, self._serving, leased, self.majority_watch.lost_at, ctx)
             case Measure():

@@ -13,13 +13,11 @@ from ..controller.admin_dispatch import answer_admin_query
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message
 from ..messages.admin import (
-    ConfigsDescribed,
-    DescribeConfigs,
+    AdminQuery,
     DescribeLogs,
-    ListReassignments,
     LogDescription,
     LogsDescribed,
-    ReassignmentsListed,
+    MetadataQuery,
 )
 from ..messages.describe_cluster import Describe, Described
 from ..messages.envelope import Partition
@@ -30,7 +28,7 @@ from ..metadata.service import describe, leadership
 from ..replication.replica import Replica
 from .writes import room_for_records
 
-Query = FetchLeadership | Describe | DescribeConfigs | ListReassignments | DescribeLogs
+Query = FetchLeadership | Describe | AdminQuery
 
 
 class BrokerQueries:
@@ -70,10 +68,12 @@ class BrokerQueries:
                 return leadership(image, query, self._cluster_id, self._controllers.endpoints, self._broadcasts)
             case Describe():
                 return describe(image, query, self._cluster_id)
-            case DescribeConfigs() | ListReassignments():
+            case MetadataQuery():
                 return answer_admin_query(image, query)
             case DescribeLogs():
                 return self._logs(query, ctx)
+            case _:
+                raise AssertionError(f"no function answers {query!r}")
 
     def _logs(self, query: DescribeLogs, ctx: Context) -> LogsDescribed:
         wanted = sorted(self._replicas) if query.partitions is None else query.partitions
@@ -103,9 +103,5 @@ def _too_early(query: Query) -> Message:
             return Leadership(query.id, error)
         case Describe():
             return Described(query.id, error)
-        case DescribeConfigs():
-            return ConfigsDescribed(query.id, error)
-        case ListReassignments():
-            return ReassignmentsListed(query.id, error)
-        case DescribeLogs():
-            return LogsDescribed(query.id, error)
+        case AdminQuery():
+            return query.answer_type(query.id, error)

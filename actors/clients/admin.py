@@ -32,12 +32,12 @@ from typing import Protocol
 from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Timer, address, node_of
 from ..messages.admin import (
+    AdminAnswer,
     AdminDone,
     AdminRequest,
     ConfigsDescribed,
-    LogsDescribed,
-    PartitionsDone,
-    ReassignmentsListed,
+    MetadataAnswer,
+    QueryAnswer,
 )
 from ..messages.consume import OffsetsFound
 from ..messages.coordinators import CoordinatorsFound
@@ -70,7 +70,7 @@ ANSWER_MS = 2_000
 AGAIN_MS = 100  # between two checks of a topic that has no leaders yet
 CONFIRM_MS = 1_000  # how long other nodes may take to correct a broker that lacks a topic or a majority
 
-_Answer = Described | ConfigsDescribed | ReassignmentsListed | LogsDescribed
+_Answer = Described | QueryAnswer
 
 # Retriable when a broker says so, but the controller knows all topics.
 _NO_SUCH_TOPIC = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID)
@@ -207,9 +207,9 @@ class AdminActor(Actor):
                 self._groups.on_listed(sender, message, ctx)
             case CoordinatorsFound():
                 self._groups.on_found(message, ctx)
-            case AdminDone() | PartitionsDone():
+            case _ if isinstance(message, AdminAnswer):
                 self._on_done(sender, message, ctx)
-            case Described() | ConfigsDescribed() | ReassignmentsListed() | LogsDescribed():
+            case Described() | QueryAnswer():
                 self._on_answer(sender, message, ctx)
             case Leadership() | LeadershipUpdate():
                 moved = self.leadership.on_message(message, ctx)
@@ -338,7 +338,7 @@ class AdminActor(Actor):
         if asked.unconfirmed is not None:
             if sender == asked.awaited_node or (asked.majority_lost_at >= 0 and _has_majority(answer)):
                 self._deliver(max(answer, asked.unconfirmed, key=attrgetter("offset")), ctx)
-        elif not isinstance(answer, LogsDescribed) and answer.offset < max(
+        elif isinstance(answer, Described | MetadataAnswer) and answer.offset < max(
             self.leadership.offset, self._newest_metadata_offset
         ):
             # This broker's metadata is older than what this client has already seen.
@@ -374,7 +374,7 @@ class AdminActor(Actor):
         self._over(answer.id, ctx)
         self._callbacks.answered(asked.command.token, answer)
 
-    def _on_done(self, sender: Address, message: AdminDone | PartitionsDone, ctx: Context) -> None:
+    def _on_done(self, sender: Address, message: AdminAnswer, ctx: Context) -> None:
         asked = self._pending.get(message.id)
         if asked is None or asked.changed_topic is not None or isinstance(asked.command, DescribeCluster | QueryBroker):
             return
@@ -390,7 +390,7 @@ class AdminActor(Actor):
             why = Why.UNKNOWN_TOPIC if message.error in _NO_SUCH_TOPIC else Why.REFUSED
             self._fail(message.id, Failure(why, sentence, message.error), ctx)
 
-    def _put_off(self, message: AdminDone | PartitionsDone, sender: Address, asked: _Asked, ctx: Context) -> None:
+    def _put_off(self, message: AdminAnswer, sender: Address, asked: _Asked, ctx: Context) -> None:
         """The controller could not do it now, or is not the active one: ask again."""
         delay_ms = backoff_ms(asked.attempt, ctx)
         if message.error is ErrorCode.NOT_CONTROLLER:
@@ -403,7 +403,7 @@ class AdminActor(Actor):
 
     def _granted(
         self,
-        message: AdminDone | PartitionsDone,
+        message: AdminAnswer,
         asked: _Asked,
         command: AlterCluster,
         ctx: Context,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from ..errors import ErrorCode
 from ..kernel import Incarnation, Message
-from ..messages.admin import AdminRequest, CreateTopic
+from ..messages.admin import AdminQuery, AdminRequest, CreateTopic
 from ..messages.groups import GroupRequest
 from .record_columns import RecordColumns
 
@@ -256,12 +256,12 @@ class AlterCluster(ClientCommand, frozen=True):
 
 
 class QueryBroker(ClientCommand, frozen=True):
-    """Ask a broker (-1: any) a request that has an id. The client accepts only an answer that is at least as new as
+    """Send a query to a broker (-1: any broker). The client accepts only an answer that is at least as new as
     the metadata that it has already seen.
     """
 
     token: object
-    make_request: Callable[[int], Message]
+    make_request: Callable[[int], AdminQuery]
     timeout_ms: int = 30_000
     broker: int = -1
 

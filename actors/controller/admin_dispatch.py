@@ -14,6 +14,8 @@ from ..messages.admin import (
     DrainBroker,
     ElectLeaders,
     ListReassignments,
+    MetadataQuery,
+    RaiseLevel,
     Reassign,
     RemoveBroker,
 )
@@ -23,19 +25,22 @@ from .configs import alter_configs, describe_configs
 from .creations import Creations, unified
 from .decommissions import drain, remove
 from .elect_leaders import elect
+from .level_changes import LevelChanges
 from .reassignments import list_reassignments, reassign
 from .topics import create, delete, grow
 from .write_queue import ControllerResult, Subject
 
 
 def dispatch_admin_request(
-    image: MetadataImage, request: AdminRequest, creations: Creations, ctx: Context
+    image: MetadataImage, request: AdminRequest, creations: Creations, levels: LevelChanges, ctx: Context
 ) -> ControllerResult:
     """Let the active controller decide a request, based on this image of the metadata."""
-    return decide_once(image, request, lambda: _rule(image, request, creations, ctx), ctx)
+    return decide_once(image, request, lambda: _decide(image, request, creations, levels, ctx), ctx)
 
 
-def _rule(image: MetadataImage, request: AdminRequest, creations: Creations, ctx: Context) -> AdminResult:
+def _decide(
+    image: MetadataImage, request: AdminRequest, creations: Creations, levels: LevelChanges, ctx: Context
+) -> AdminResult:
     match request:
         case CreateTopic():
             return create(image, request, creations, ctx)
@@ -53,8 +58,10 @@ def _rule(image: MetadataImage, request: AdminRequest, creations: Creations, ctx
             return drain(image, request)
         case RemoveBroker():
             return remove(image, request)
+        case RaiseLevel():
+            return levels.on_request(request, image, ctx)
         case _:
-            raise AssertionError(f"nobody decides {request!r}")
+            raise AssertionError(f"no function decides {request!r}")
 
 
 def subject_of(request: Message) -> Subject | None:
@@ -66,8 +73,12 @@ def subject_of(request: Message) -> Subject | None:
             return None
 
 
-def answer_admin_query(image: MetadataImage, query: DescribeConfigs | ListReassignments) -> Message:
+def answer_admin_query(image: MetadataImage, query: MetadataQuery) -> Message:
     """Answer a request from this image. Every broker and controller can do this."""
-    if isinstance(query, DescribeConfigs):
-        return describe_configs(image, query)
-    return list_reassignments(image, query)
+    match query:
+        case DescribeConfigs():
+            return describe_configs(image, query)
+        case ListReassignments():
+            return list_reassignments(image, query)
+        case _:
+            raise AssertionError(f"no function answers {query!r}")

@@ -16,7 +16,11 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Context, Message
-from ..messages.admin import AdminDone, AdminRequest, ElectLeaders, PartitionOutcome, PartitionsDone, Reassign
+from ..messages.admin import (
+    AdminOutcome,
+    AdminRequest,
+    PartitionOutcome,
+)
 from ..messages.envelope import TopicId
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord, RequestDone
@@ -50,12 +54,14 @@ def decide_once(
     image: MetadataImage, request: AdminRequest, rule: Callable[[], AdminResult], ctx: Context
 ) -> ControllerResult:
     """Decide a request. If it was answered before, return the same answer; otherwise call `rule`."""
+
+    def reply(outcome: AdminOutcome) -> Callable[[], Message]:
+        return lambda: request.answer_type.of(request.id, outcome, image.controller, image.end)
+
     known = image.requests.get((request.client, request.id))
     if known is not None:
-        error = ErrorCode(known.error)
-        return ControllerResult(
-            [], reply=lambda: _answer(image, request, error, known.reason, known.topic_id, known.outcomes)
-        )
+        remembered = AdminOutcome(ErrorCode(known.error), known.reason, known.topic_id, known.outcomes)
+        return ControllerResult([], reply=reply(remembered))
     error, reason = ErrorCode.NONE, ""
     try:
         ruling = rule()
@@ -63,14 +69,11 @@ def decide_once(
         error, reason = refused.error, refused.reason
         ruling = AdminResult((), "", refused.topic_id, refused.outcomes, tried=not refused.remembered)
     _, cause, topic_id, outcomes, tried = ruling
-
-    def reply() -> Message:
-        return _answer(image, request, error, reason, topic_id, outcomes)
-
+    outcome = AdminOutcome(error, reason, topic_id, outcomes)
     if tried or (error.retriable and error not in FINAL):
-        return ControllerResult([], reply=reply)
+        return ControllerResult([], reply=reply(outcome))
     done = RequestDone(request.client, request.id, error, reason, topic_id, ctx.wall, list(outcomes))
-    return ControllerResult([*ruling.records, done], cause, reply)
+    return ControllerResult([*ruling.records, done], cause, reply(outcome))
 
 
 FINAL = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID)
@@ -85,16 +88,3 @@ def topic_named(image: MetadataImage, name: str) -> TopicState:
     if topic is None:
         raise AdminRequestRefused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"There is no topic {name!r}.")
     return topic
-
-
-def _answer(
-    image: MetadataImage,
-    request: AdminRequest,
-    error: ErrorCode,
-    reason: str,
-    topic_id: TopicId,
-    outcomes: Sequence[PartitionOutcome],
-) -> Message:
-    if isinstance(request, Reassign | ElectLeaders):
-        return PartitionsDone(request.id, error, reason, list(outcomes), image.controller, image.end)
-    return AdminDone(request.id, error, reason, topic_id, image.controller, image.end)

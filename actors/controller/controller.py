@@ -23,7 +23,7 @@ from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..events.controller import ControllerElected, ControllerResigned
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer, idle_interval_ms, node_of
-from ..messages.admin import AdminRequest, DescribeConfigs, ListReassignments, RaiseLevel
+from ..messages.admin import AdminRequest, MetadataQuery
 from ..messages.brokers import (
     AlterPartition,
     AlterReplicaState,
@@ -46,7 +46,6 @@ from ..metadata.records import ClusterDefaults, MetadataRecord
 from ..metadata.service import MetadataSource, describe, leadership
 from ..quorum.log import LogBase
 from .admin_dispatch import answer_admin_query, dispatch_admin_request, subject_of
-from .admin_requests import decide_once
 from .broker_sessions import BrokerSessions
 from .configs import follow_file
 from .creations import Creations
@@ -155,7 +154,7 @@ class Controller(Actor):
                 ctx.send(sender, leadership(self.image, message, self.config.cluster_id, voters, broadcasts))
             case Describe():
                 ctx.send(sender, describe(self.image, message, self.config.cluster_id))
-            case DescribeConfigs() | ListReassignments():
+            case MetadataQuery():
                 ctx.send(sender, answer_admin_query(self.image, message))
             case PeerGone():
                 self._on_peer_gone(sender, message, ctx)
@@ -249,14 +248,10 @@ class Controller(Actor):
                 return reserve(self.image, message)
             case CreateInternalTopic():
                 return create_internal(self.image, message, ctx, self.config.internal_configs)
-            case RaiseLevel():
-                return decide_once(
-                    self.image, message, lambda: self.level_changes.on_request(message, self.image, ctx), ctx
-                )
             case _:
                 if self._creations is None or self._creations.end != self.image.end:
                     self._creations = Creations(self.image)
-                return dispatch_admin_request(self.image, message, self._creations, ctx)
+                return dispatch_admin_request(self.image, message, self._creations, self.level_changes, ctx)
 
     def _on_heartbeat(self, sender: Address, beat: BrokerHeartbeat, ctx: Context) -> None:
         self.level_changes.on_heartbeat(beat, ctx.levels.of(node_of(sender)), self.image)

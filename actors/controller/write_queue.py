@@ -23,7 +23,7 @@ from typing import NamedTuple, Protocol
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Address, Context, JobDone, Message, Millis, Timer
-from ..messages.admin import AdminDone, AdminRequest, ElectLeaders, PartitionsDone, Reassign
+from ..messages.admin import AdminOutcome, AdminRequest
 from ..messages.brokers import (
     AlterPartition,
     PartitionsAltered,
@@ -213,10 +213,8 @@ def refusal(request: Message, error: ErrorCode, leader: int, reason: str = "") -
             return Registered(request_id, error, leader=leader, reason=reason)
         case ReserveProducerIds(id=request_id):
             return ProducerIdsReserved(request_id, error, leader=leader)
-        case Reassign(id=request_id) | ElectLeaders(id=request_id):
-            return PartitionsDone(request_id, error, reason, leader=leader)
         case AdminRequest(id=request_id):
-            return AdminDone(request_id, error, reason, leader=leader)
+            return request.answer_type.of(request_id, AdminOutcome(error, reason), leader)
         case CreateInternalTopic(id=request_id):
             return InternalTopicCreated(request_id, error, leader=leader, reason=reason)
         case _:

@@ -2,14 +2,16 @@
 
 Every change is an `AdminRequest`, which goes to the active controller. The controller remembers its answer for 10
 minutes by (client incarnation, id). So a client may repeat a request with the same id, for example after a lost answer.
-One request changes one topic or broker, or up to `MAX_PER_REQUEST` partitions; for more, the client sends several. The
-requests `DescribeConfigs` and `ListReassignments` go to any broker or controller.
+One request changes one topic or broker, or up to `MAX_PER_REQUEST` partitions; for more, the client sends several.
+
+An `AdminQuery` changes nothing, and goes to a broker. Each request names the type of its answer in `answer_type`.
 
 Names and types of configs and the numbers of their sources are Kafka's, so the Kafka listener need not translate them.
 """
 
+from collections.abc import Sequence
 from enum import IntEnum
-from typing import Literal
+from typing import ClassVar, Literal, NamedTuple, Self
 
 from ..errors import ErrorCode
 from ..kernel import Incarnation, Message, Sender
@@ -19,11 +21,22 @@ MAX_PER_REQUEST = 10_000
 """The most partitions in one request, as in Kafka. More would block the controller for too long."""
 
 
-class AdminRequest(Message, frozen=True):
-    """Base class of all requests that change something."""
+class PartitionOutcome(Part, frozen=True):
+    """The result for one partition of a request: an error code and a sentence for people."""
 
-    id: int
-    client: Incarnation
+    topic: str
+    index: int
+    error: ErrorCode = ErrorCode.NONE
+    reason: str = ""
+
+
+class AdminOutcome(NamedTuple):
+    """The controller's decision about an admin request. Each type of answer takes the fields that it needs."""
+
+    error: ErrorCode
+    reason: str = ""
+    topic_id: TopicId = TopicId("")
+    partitions: Sequence[PartitionOutcome] = ()
 
 
 class AdminDone(Message, frozen=True):
@@ -38,14 +51,10 @@ class AdminDone(Message, frozen=True):
     leader: int = -1
     offset: int = -1  # brokers that have applied the metadata up to this offset know the change
 
-
-class PartitionOutcome(Part, frozen=True):
-    """The result for one partition of a request: an error code and a sentence for people."""
-
-    topic: str
-    index: int
-    error: ErrorCode = ErrorCode.NONE
-    reason: str = ""
+    @classmethod
+    def of(cls, request_id: int, outcome: AdminOutcome, leader: int, offset: int = -1) -> Self:
+        """Return the answer to a request. `leader` is the active controller."""
+        return cls(request_id, outcome.error, outcome.reason, outcome.topic_id, leader, offset)
 
 
 class PartitionsDone(Message, frozen=True):
@@ -64,17 +73,60 @@ class PartitionsDone(Message, frozen=True):
     leader: int = -1
     offset: int = -1
 
+    @classmethod
+    def of(cls, request_id: int, outcome: AdminOutcome, leader: int, offset: int = -1) -> Self:
+        """Return the answer to a request. `leader` is the active controller."""
+        return cls(request_id, outcome.error, outcome.reason, list(outcome.partitions), leader, offset)
+
+
+AdminAnswer = AdminDone | PartitionsDone
+
+
+class AdminRequest(Message, frozen=True):
+    """Base class of all requests that change something."""
+
+    answer_type: ClassVar[type[AdminAnswer]]
+
+    id: int
+    client: Incarnation
+
+
+class QueryAnswer(Message, frozen=True):
+    """Base class of the answers to queries. All further fields have defaults, for an answer with an error."""
+
+    id: int
+    error: ErrorCode
+
+
+class MetadataAnswer(QueryAnswer, frozen=True):
+    """Base class of the answers that come from the metadata. They are true at metadata offset `offset`."""
+
+    offset: int = -1
+
+
+class AdminQuery(Message, frozen=True):
+    """Base class of all requests that only read. A broker answers at once."""
+
+    answer_type: ClassVar[type[QueryAnswer]]
+
+    id: int
+
+
+class MetadataQuery(AdminQuery, frozen=True):
+    """Base class of the queries that every broker and every controller can answer from its metadata."""
+
 
 # --- Topics ----------------------------------------------------------------------------------------------------------
 
 
 class CreateTopic(AdminRequest, frozen=True):
-    """Creates a topic; the answer is `AdminDone`. -1 for `partitions` or `replication` selects the cluster's default.
+    """Creates a topic. -1 for `partitions` or `replication` selects the cluster's default.
 
     `assignments` can name the replicas of each partition, the preferred leader first; then both numbers must be -1.
     """
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
 
     name: str
     partitions: int = -1
@@ -86,30 +138,33 @@ class CreateTopic(AdminRequest, frozen=True):
 
 
 class DeleteTopics(AdminRequest, frozen=True):
-    """Deletes all of these topics in one decision, or none if one cannot be deleted. The answer is `AdminDone`."""
+    """Deletes all of these topics in one decision, or none if one cannot be deleted."""
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
     since_level = 2  # release 0.2.0 sends it, but cannot decode it
 
     topics: list[TopicId]
 
 
 class DeleteTopic(AdminRequest, frozen=True):
-    """Deletes a topic by its name, or by its id if the name is empty. The answer is `AdminDone`."""
+    """Deletes a topic by its name, or by its id if the name is empty."""
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
 
     name: str
     topic_id: TopicId = TopicId("")
 
 
 class CreatePartitions(AdminRequest, frozen=True):
-    """Raises the number of partitions of a topic to `total`. The answer is `AdminDone`.
+    """Raises the number of partitions of a topic to `total`.
 
     `assignments` can name the replicas of each new partition. If it is empty, the controller selects them.
     """
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
 
     name: str
     total: int
@@ -144,14 +199,14 @@ class ConfigChange(Part, frozen=True):
 
 
 class AlterConfigs(AdminRequest, frozen=True):
-    """Changes configs of one topic, of one broker (by number), or of all brokers (an empty name). The answer is
-    `AdminDone`.
+    """Changes configs of one topic, of one broker (by number), or of all brokers (an empty name).
 
     The controller makes either all changes or none. With `replace` it also removes all configs that are not in the
     request (Kafka's older AlterConfigs).
     """
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
 
     kind: ConfigKind
     name: str
@@ -166,15 +221,6 @@ class ConfigResource(Part, frozen=True):
     kind: ConfigKind
     name: str
     keys: list[str] | None = None
-
-
-class DescribeConfigs(Message, frozen=True):
-    """Asks for the effective configs and their sources. The answer is `ConfigsDescribed`."""
-
-    sent_by = Sender.CLIENT
-
-    id: int
-    resources: list[ConfigResource]
 
 
 class ConfigSynonym(Part, frozen=True):
@@ -210,15 +256,21 @@ class ConfigDescription(Part, frozen=True):
     entries: list[ConfigEntry] = []
 
 
-class ConfigsDescribed(Message, frozen=True):
-    """The answer to `DescribeConfigs`, at metadata offset `offset`. The resources are in the order of the request."""
+class ConfigsDescribed(MetadataAnswer, frozen=True):
+    """The answer to `DescribeConfigs`. The resources are in the order of the request."""
 
     sent_by = Sender.NODE
 
-    id: int
-    error: ErrorCode
-    offset: int = -1
     resources: list[ConfigDescription] = []
+
+
+class DescribeConfigs(MetadataQuery, frozen=True):
+    """Asks for the effective configs and their sources."""
+
+    sent_by = Sender.CLIENT
+    answer_type = ConfigsDescribed
+
+    resources: list[ConfigResource]
 
 
 # --- Placement of partitions -------------------------------------------------------------------------------------
@@ -233,24 +285,16 @@ class PartitionTarget(Part, frozen=True):
 
 
 class Reassign(AdminRequest, frozen=True):
-    """Starts or cancels reassignments (KIP-455). The answer is `PartitionsDone`.
+    """Starts or cancels reassignments (KIP-455).
 
     A partition first gets the new replicas, and loses the old ones when all new ones are in sync. The error NONE means
     that this has started, or was cancelled. Another target for the same partition replaces the first one.
     """
 
     sent_by = Sender.CLIENT
+    answer_type = PartitionsDone
 
     targets: list[PartitionTarget]
-
-
-class ListReassignments(Message, frozen=True):
-    """Asks which of these partitions are being reassigned (None: of all). The answer is `ReassignmentsListed`."""
-
-    sent_by = Sender.CLIENT
-
-    id: int
-    partitions: list[tuple[str, int]] | None = None
 
 
 class Reassignment(Part, frozen=True):
@@ -266,20 +310,25 @@ class Reassignment(Part, frozen=True):
     isr: list[int] = []
 
 
-class ReassignmentsListed(Message, frozen=True):
-    """The answer to `ListReassignments`, at metadata offset `offset`."""
+class ReassignmentsListed(MetadataAnswer, frozen=True):
+    """The answer to `ListReassignments`."""
 
     sent_by = Sender.NODE
 
-    id: int
-    error: ErrorCode
-    offset: int = -1
     reassignments: list[Reassignment] = []
 
 
+class ListReassignments(MetadataQuery, frozen=True):
+    """Asks which of these partitions are being reassigned (None: of all)."""
+
+    sent_by = Sender.CLIENT
+    answer_type = ReassignmentsListed
+
+    partitions: list[tuple[str, int]] | None = None
+
+
 class ElectLeaders(AdminRequest, frozen=True):
-    """Elects preferred leaders (None: for all partitions), or with `unclean` any running replica. The answer is
-    `PartitionsDone`.
+    """Elects preferred leaders (None: for all partitions), or with `unclean` any running replica.
 
     An unclean election loses the records that only unavailable replicas have. It is possible only for named partitions
     without a leader. `leaders` can select the new leader, as (topic, partition, broker); `DescribeLogs` shows which
@@ -287,6 +336,7 @@ class ElectLeaders(AdminRequest, frozen=True):
     """
 
     sent_by = Sender.CLIENT
+    answer_type = PartitionsDone
 
     partitions: list[tuple[str, int]] | None = None
     unclean: bool = False
@@ -294,43 +344,33 @@ class ElectLeaders(AdminRequest, frozen=True):
 
 
 class DrainBroker(AdminRequest, frozen=True):
-    """Starts to move all replicas away from a broker, which also gets no new ones. `cancel` stops this. The answer is
-    `AdminDone`.
-    """
+    """Starts to move all replicas away from a broker, which also gets no new ones. `cancel` stops this."""
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
 
     broker: int
     cancel: bool = False
 
 
 class RemoveBroker(AdminRequest, frozen=True):
-    """Removes a stopped broker without replicas from the metadata (Kafka's UnregisterBroker). The answer is
-    `AdminDone`.
-    """
+    """Removes a stopped broker without replicas from the metadata (Kafka's UnregisterBroker)."""
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
 
     broker: int
 
 
 class RaiseLevel(AdminRequest, frozen=True):
-    """Raises the cluster level, if all nodes run and know this level. The answer is `AdminDone`."""
+    """Raises the cluster level, if all nodes run and know this level."""
 
     sent_by = Sender.CLIENT
+    answer_type = AdminDone
     since_level = 2
 
     level: int
     validate_only: bool = False
-
-
-class DescribeLogs(Message, frozen=True):
-    """Asks one broker for the state of its logs for these partitions (None: all). The answer is `LogsDescribed`."""
-
-    sent_by = Sender.CLIENT
-
-    id: int
-    partitions: list[Partition] | None = None
 
 
 class LogDescription(Part, frozen=True):
@@ -350,13 +390,20 @@ class LogDescription(Part, frozen=True):
     size: int
 
 
-class LogsDescribed(Message, frozen=True):
+class LogsDescribed(QueryAnswer, frozen=True):
     """The answer to `DescribeLogs`. A requested partition that is not listed has no replica on this broker."""
 
     sent_by = Sender.BROKER
 
-    id: int
-    error: ErrorCode
     broker: int = -1
     logs: list[LogDescription] = []
     usable: int = -1  # free bytes for records on the broker's disk
+
+
+class DescribeLogs(AdminQuery, frozen=True):
+    """Asks one broker for the state of its logs for these partitions (None: all)."""
+
+    sent_by = Sender.CLIENT
+    answer_type = LogsDescribed
+
+    partitions: list[Partition] | None = None

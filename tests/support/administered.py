@@ -5,8 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from barnabas.actors.controller.admin_dispatch import dispatch_admin_request
+from barnabas.actors.controller.broker_sessions import BrokerSessions
 from barnabas.actors.controller.creations import Creations
 from barnabas.actors.controller.isr_changes import alter
+from barnabas.actors.controller.level_changes import LevelChanges
 from barnabas.actors.controller.partition_elections import fence_changes, unfence_changes
 from barnabas.actors.controller.topics import create_internal
 from barnabas.actors.errors import ErrorCode
@@ -18,6 +20,7 @@ from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerFenced, BrokerRegistered, BrokerUnfenced, ClusterDefaults
 from barnabas.actors.metadata.state import PartitionState
+from barnabas.actors.quorum.voters import VoterSet
 from support.recording import Recording
 
 CLIENT = Incarnation(5)
@@ -68,7 +71,8 @@ class Administered:
 
     def ask(self, request: AdminRequest) -> Message:
         """Return the reply without its offset, because a repeated answer has a later one."""
-        decision = dispatch_admin_request(self.image, request, Creations(self.image), self.ctx)
+        levels = LevelChanges(1, VoterSet({1: "c1"}), BrokerSessions(1_000, 100))
+        decision = dispatch_admin_request(self.image, request, Creations(self.image), levels, self.ctx)
         if decision.records:
             self.image.apply(decision.records, self.image.end)
             self.check()

@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 from barnabas import __version__, actors
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message, Payload
-from barnabas.actors.messages.admin import AdminRequest
+from barnabas.actors.messages.admin import AdminOutcome, AdminQuery, AdminRequest
 from barnabas.actors.messages.catalogue import all_messages, wire_messages
 from barnabas.actors.messages.consume import Consumed, ConsumedPartition
 from barnabas.actors.messages.envelope import METADATA, VERSION, Envelope, PeerGone, RouteGone
@@ -93,7 +93,19 @@ SOME = consumed(BULK)
 
 def test_every_message_says_who_may_send_it() -> None:
     silent = [kind.__name__ for kind in all_messages() if "sent_by" not in vars(kind)]
-    assert silent == ["AdminRequest", "GroupReply", "GroupRequest"], "only base classes need not"
+    admin = ["AdminQuery", "AdminRequest", "MetadataAnswer", "MetadataQuery", "QueryAnswer"]
+    assert silent == sorted([*admin, "GroupReply", "GroupRequest"]), "only base classes need not"
+
+
+@pytest.mark.parametrize("kind", [kind for kind in wire_messages() if issubclass(kind, AdminRequest | AdminQuery)])
+def test_every_admin_request_names_an_answer_that_can_refuse_it(kind) -> None:
+    error = ErrorCode.NOT_CONTROLLER
+    answer = (
+        kind.answer_type(7, error) if issubclass(kind, AdminQuery) else kind.answer_type.of(7, AdminOutcome(error), 1)
+    )
+    assert (answer.id, answer.error) == (7, error)
+    assert type(answer) in KINDS
+    assert answer.since_level <= kind.since_level
 
 
 def test_no_message_for_the_network_is_defined_where_the_codec_does_not_look() -> None:
