@@ -11,17 +11,21 @@ from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
 from .arguments import ConfigValue
-from .internals.admin_core import AdminCore, broker_name, config_changes, in_parts
+from .internals.admin_core import broker_name, config_changes
+from .internals.core import wait_for_steps
 from .internals.signatures import checked
 
 
 @checked()
-class Admin(AdminCore, AdminGroups):
+class Admin(AdminGroups):
     """The blocking admin client. Several threads may share one. After a fork the child process needs a new one.
 
-    Timeouts are in seconds. Besides the exceptions that a method names, it may raise NoBrokers, OperationTimeout,
-    Closed and ForkedClient. A method that changes something may also raise UnknownOutcome: then check whether the
-    cluster made the change.
+    `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `runtime` replaces
+    the client's I/O thread in tests. A `with` statement closes the client. `AsyncAdmin` is the same for asyncio.
+
+    Timeouts are in seconds, and apply to each request of a call. Besides the exceptions that a method names, it may
+    raise NoBrokers, OperationTimeout, Closed and ForkedClient. A method that changes something may also raise
+    UnknownOutcome: then check whether the cluster made the change.
     """
 
     def create_topic(
@@ -34,13 +38,14 @@ class Admin(AdminCore, AdminGroups):
     ) -> TopicId:
         """Create a topic, and return when every partition has a leader. -1 means the cluster's default.
 
-        Raises TopicExists or InvalidTopic.
+        `configs` has Kafka's names, such as "retention.ms". Returns the id of the topic. Raises TopicExists or
+        InvalidTopic.
         """
-        return self._create(name, partitions, replication, configs, timeout).wait()
+        return self._create_topic(name, partitions, replication, configs, timeout).wait()
 
     def delete_topic(self, name: str, timeout: float = 30.0) -> None:
         """Delete a topic and all its records. Raises UnknownTopic if the topic does not exist."""
-        self._delete(name, timeout).wait()
+        self._delete_topic(name, timeout).wait()
 
     def delete_records(self, topic: str, offsets: Mapping[int, int | None], timeout: float = 30.0) -> dict[int, int]:
         """Delete the records below the given offset of each partition (None: all committed records). Return the new log
@@ -54,15 +59,15 @@ class Admin(AdminCore, AdminGroups):
 
     def list_topics(self, timeout: float = 30.0) -> list[str]:
         """Return the names of all topics, sorted."""
-        return self._list(timeout).wait()
+        return self._list_topics(timeout).wait()
 
     def describe_topics(self, names: Sequence[str] | None = None, timeout: float = 30.0) -> list[TopicDescription]:
         """Describe these topics, in the given order, or all topics (None). Raises UnknownTopic."""
-        return self._describe(names, timeout).wait()
+        return self._describe_topics(names, timeout).wait()
 
     def describe_cluster(self, timeout: float = 30.0) -> Described:
         """Describe the brokers, the controller and all topics, all at the same metadata offset."""
-        return self._look(timeout).wait()
+        return self._describe_cluster(timeout).wait()
 
     def add_partitions(self, topic: str, total: int, timeout: float = 30.0) -> None:
         """Increase the number of partitions to `total`, and return when every partition has a leader. Afterwards, keys
@@ -120,13 +125,10 @@ class Admin(AdminCore, AdminGroups):
         Returns when the moves have started; `reassignments` lists those that are not finished. The result has the
         partitions that the controller refused to move, each with the reason. The other partitions move all the same.
         """
-        refused: list[PartitionOutcome] = []
-        for part in in_parts(targets):
-            refused += self._reassign(part, timeout).wait()
-        return refused
+        return wait_for_steps(self._reassign(targets, timeout))
 
     def reassignments(self, timeout: float = 30.0) -> list[Reassignment]:
-        """List the partitions that are being moved."""
+        """List the partitions that are being moved, each with the replicas that it gains and loses."""
         return self._reassignments(timeout).wait()
 
     def elect_leaders(
@@ -135,7 +137,7 @@ class Admin(AdminCore, AdminGroups):
         """Make the preferred replica the leader of these partitions, or of all partitions where that is possible
         (None). Returns one outcome for each partition.
         """
-        return self._elect(partitions, None, timeout).wait()
+        return self._elect_leaders(partitions, timeout).wait()
 
     def elect_unclean(self, leaders: Mapping[tuple[str, int], int], timeout: float = 30.0) -> list[PartitionOutcome]:
         """Elect these brokers as leaders of partitions without a leader, although their logs may lack committed
@@ -144,7 +146,7 @@ class Admin(AdminCore, AdminGroups):
         The missing records are lost. Call `describe_logs` first to find the replica with the most records. Returns one
         outcome for each partition.
         """
-        return self._elect(None, leaders, timeout).wait()
+        return self._elect_unclean(leaders, timeout).wait()
 
     def decommission(self, broker: int, cancel: bool = False, timeout: float = 30.0) -> None:
         """Decommission a broker: the controller starts to move its replicas to other brokers. `cancel` stops this.
@@ -152,31 +154,31 @@ class Admin(AdminCore, AdminGroups):
         Returns when the controller has recorded the request. The broker is drained when no partition has a replica on
         it. Raises Refused if too few brokers would remain.
         """
-        self._drain(broker, cancel, timeout).wait()
+        self._decommission(broker, cancel, timeout).wait()
 
     def remove_broker(self, broker: int, timeout: float = 30.0) -> None:
         """Unregister a broker. Raises Refused while the broker has replicas or is running."""
-        self._remove(broker, timeout).wait()
+        self._remove_broker(broker, timeout).wait()
 
     def upgrade_cluster(self, level: int | None = None, validate_only: bool = False, timeout: float = 30.0) -> None:
         """Raise the cluster level (None: to the newest that this client knows). This cannot be undone.
 
         Raises Refused unless all nodes run and know the level. With `validate_only`, it only checks this.
         """
-        self._upgrade(level, validate_only, timeout).wait()
+        self._upgrade_cluster(level, validate_only, timeout).wait()
 
     def describe_logs(
         self, broker: int, partitions: Sequence[Partition] | None = None, timeout: float = 30.0
     ) -> list[LogDescription]:
         """Describe the logs of these partitions on one broker (None: all its logs), by topic id and partition index."""
-        return self._logs(broker, partitions, timeout).wait()
+        return self._describe_logs(broker, partitions, timeout).wait()
 
     def usable_bytes(self, broker: int, timeout: float = 30.0) -> int:
         """Return how many bytes of records one broker can still store.
 
         At 0 the broker refuses new records, and producers try again.
         """
-        return self._usable(broker, timeout).wait()
+        return self._usable_bytes(broker, timeout).wait()
 
     def close(self) -> None:
         """Cancel the calls that still wait, and end the client. A second call does nothing."""

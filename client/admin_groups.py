@@ -4,22 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ..actors.messages.describe_cluster import Described
 from ..actors.messages.group_admin import GroupDescription, GroupListing
-from .errors import UnknownGroup
 from .fetch_buffer import TopicPartition
 from .group_admin import (
     GroupAdmin,
     GroupLag,
-    ids_of,
-    lags,
-    names_of,
-    of_interest,
-    partitions_of,
     queries_at,
-    with_leader,
 )
-from .internals.core import PendingRequest
+from .internals.core import wait_for_steps
 from .internals.positions import Where
 
 
@@ -35,28 +27,21 @@ class AdminGroups(GroupAdmin):
         """List all groups by name, or only those in these states ("Stable", "Empty", ...) and of these kinds:
         "consumer" (KIP-848) or "classic".
         """
-        return self._groups(states, kinds, timeout).wait()
+        return self._list_groups(states, kinds, timeout).wait()
 
     def describe_group(self, group: str, timeout: float = 30.0) -> GroupDescription:
         """Describe a group and its members. Raises UnknownGroup."""
-        return self._group(group, timeout).wait()
+        return self._describe_group(group, timeout).wait()
 
     def group_lags(self, group: str, timeout: float = 30.0) -> list[GroupLag]:
         """Return the lag of a group in each partition that it reads or has committed an offset for. Raises
         UnknownGroup.
         """
-        description = self._group(group, timeout).wait()
-        committed = self._committed_offsets(group, timeout).wait()
-        cluster = self._look(timeout).wait()
-        places = of_interest(description, committed, cluster)
-        ends = self._log_offsets(queries_at(with_leader(places, cluster), "latest"), timeout).wait()
-        return lags(description, places, committed, ends)
+        return wait_for_steps(self._group_lags(group, timeout))
 
     def group_offsets(self, group: str, timeout: float = 30.0) -> dict[TopicPartition, int]:
         """Return the committed offsets of a group: for each partition, the offset of the next record to read."""
-        committed = self._committed_offsets(group, timeout).wait()
-        places = of_interest(None, committed, self._look(timeout).wait())
-        return {at: committed[partition][0] for at, partition in places.items()}
+        return wait_for_steps(self._group_offsets(group, timeout))
 
     def set_group_offsets(
         self,
@@ -69,10 +54,7 @@ class AdminGroups(GroupAdmin):
         Raises GroupNotEmpty or NotAMember while the group has members, UnknownTopic, and ValueError for a negative
         offset.
         """
-        description = self._look(timeout).wait()
-        ids = ids_of(description, list(offsets))
-        wanted = {ids[at]: offset for at, offset in offsets.items()}
-        self._set_offsets(group, wanted, names_of(description), timeout).wait()
+        wait_for_steps(self._set_group_offsets(group, offsets, timeout))
 
     def plan_reset(
         self,
@@ -86,17 +68,7 @@ class AdminGroups(GroupAdmin):
         `partitions` None means all partitions with a committed offset; UnknownGroup is raised if there are none. Raises
         UnknownTopic.
         """
-        if partitions is None:
-            partitions = list(self.group_offsets(group, timeout))
-            if not partitions:
-                raise UnknownGroup(f"group {group} has committed nothing: name the topics whose offsets to set")
-        places = [TopicPartition(*at) for at in partitions]
-        if isinstance(to, int):
-            return dict.fromkeys(places, to)
-        found = self._log_offsets(queries_at(places, to), timeout).wait()
-        late = [at for at in places if found[at] < 0]  # no record is so recent: continue after the last one
-        ends = self._log_offsets(queries_at(late, "latest"), timeout).wait()
-        return {**found, **ends}
+        return wait_for_steps(self._plan_reset(group, to, partitions, timeout))
 
     def reset_group(
         self, group: str, to: Where, topics: Sequence[str] | None = None, timeout: float = 30.0
@@ -107,24 +79,17 @@ class AdminGroups(GroupAdmin):
         `topics` None means all partitions with a committed offset. Raises the exceptions of `plan_reset` and
         `set_group_offsets`.
         """
-        places = None
-        if topics is not None:
-            places = partitions_of(self._look(timeout).wait(), topics)
-        offsets = self.plan_reset(group, to, places, timeout)
-        self.set_group_offsets(group, offsets, timeout)
-        return offsets
+        return wait_for_steps(self._reset_group(group, to, topics, timeout))
 
     def delete_group_offsets(self, group: str, partitions: Sequence[tuple[str, int]], timeout: float = 30.0) -> None:
         """Delete the committed offsets of a group for these partitions. Raises UnknownGroup, and GroupNotEmpty while a
         member is subscribed to their topic.
         """
-        description = self._look(timeout).wait()
-        ids = ids_of(description, partitions)
-        self._drop_offsets(group, list(ids.values()), names_of(description), timeout).wait()
+        wait_for_steps(self._delete_group_offsets(group, partitions, timeout))
 
     def delete_group(self, group: str, timeout: float = 30.0) -> None:
         """Delete a group without members, and its offsets. Raises GroupNotEmpty or UnknownGroup."""
-        self._drop_group(group, timeout).wait()
+        self._delete_group(group, timeout).wait()
 
     def list_offsets(
         self, partitions: Sequence[tuple[str, int]], at: Where = "latest", timeout: float = 30.0
@@ -133,6 +98,3 @@ class AdminGroups(GroupAdmin):
         of the first record at or after a time (-1 if there is no such record). Raises UnknownTopic.
         """
         return self._log_offsets(queries_at(partitions, at), timeout).wait()
-
-    def _look(self, timeout: float) -> PendingRequest[Described]:
-        raise NotImplementedError

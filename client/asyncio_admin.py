@@ -15,12 +15,12 @@ from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .arguments import ConfigValue
 from .asyncio_admin_groups import AsyncAdminGroups
-from .internals.admin_core import AdminCore, broker_name, config_changes, in_parts
+from .internals.admin_core import broker_name, config_changes
 from .internals.signatures import checked
 
 
 @checked()
-class AsyncAdmin(AdminCore, AsyncAdminGroups):
+class AsyncAdmin(AsyncAdminGroups):
     """The admin client for asyncio. Arguments, results and exceptions are those of `Admin`.
 
     A client belongs to the event loop that first used it. After a fork the child process needs a new one. Cancelling a
@@ -37,13 +37,14 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
     ) -> TopicId:
         """Create a topic, and return when every partition has a leader. -1 means the cluster's default.
 
-        Raises TopicExists or InvalidTopic.
+        `configs` has Kafka's names, such as "retention.ms". Returns the id of the topic. Raises TopicExists or
+        InvalidTopic.
         """
-        return await self._bridge.answer(self._create(name, partitions, replication, configs, timeout))
+        return await self._bridge.answer(self._create_topic(name, partitions, replication, configs, timeout))
 
     async def delete_topic(self, name: str, timeout: float = 30.0) -> None:
         """Delete a topic and all its records. Raises UnknownTopic if the topic does not exist."""
-        await self._bridge.answer(self._delete(name, timeout))
+        await self._bridge.answer(self._delete_topic(name, timeout))
 
     async def delete_records(
         self, topic: str, offsets: Mapping[int, int | None], timeout: float = 30.0
@@ -59,17 +60,17 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
 
     async def list_topics(self, timeout: float = 30.0) -> list[str]:
         """Return the names of all topics, sorted."""
-        return await self._bridge.answer(self._list(timeout))
+        return await self._bridge.answer(self._list_topics(timeout))
 
     async def describe_topics(
         self, names: Sequence[str] | None = None, timeout: float = 30.0
     ) -> list[TopicDescription]:
         """Describe these topics, in the given order, or all topics (None). Raises UnknownTopic."""
-        return await self._bridge.answer(self._describe(names, timeout))
+        return await self._bridge.answer(self._describe_topics(names, timeout))
 
     async def describe_cluster(self, timeout: float = 30.0) -> Described:
         """Describe the brokers, the controller and all topics, all at the same metadata offset."""
-        return await self._bridge.answer(self._look(timeout))
+        return await self._bridge.answer(self._describe_cluster(timeout))
 
     async def add_partitions(self, topic: str, total: int, timeout: float = 30.0) -> None:
         """Increase the number of partitions to `total`, and return when every partition has a leader. Afterwards, keys
@@ -127,14 +128,10 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
         Returns when the moves have started; `reassignments` lists those that are not finished. The result has the
         partitions that the controller refused to move, each with the reason. The other partitions move all the same.
         """
-        refused: list[PartitionOutcome] = []
-        for part in in_parts(targets):
-            found = await self._bridge.answer(self._reassign(part, timeout))
-            refused += found
-        return refused
+        return await self._bridge.steps(self._reassign(targets, timeout))
 
     async def reassignments(self, timeout: float = 30.0) -> list[Reassignment]:
-        """List the partitions that are being moved."""
+        """List the partitions that are being moved, each with the replicas that it gains and loses."""
         return await self._bridge.answer(self._reassignments(timeout))
 
     async def elect_leaders(
@@ -143,7 +140,7 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
         """Make the preferred replica the leader of these partitions, or of all partitions where that is possible
         (None). Returns one outcome for each partition.
         """
-        return await self._bridge.answer(self._elect(partitions, None, timeout))
+        return await self._bridge.answer(self._elect_leaders(partitions, timeout))
 
     async def elect_unclean(
         self, leaders: Mapping[tuple[str, int], int], timeout: float = 30.0
@@ -154,7 +151,7 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
         The missing records are lost. Call `describe_logs` first to find the replica with the most records. Returns one
         outcome for each partition.
         """
-        return await self._bridge.answer(self._elect(None, leaders, timeout))
+        return await self._bridge.answer(self._elect_unclean(leaders, timeout))
 
     async def decommission(self, broker: int, cancel: bool = False, timeout: float = 30.0) -> None:
         """Decommission a broker: the controller starts to move its replicas to other brokers. `cancel` stops this.
@@ -162,11 +159,11 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
         Returns when the controller has recorded the request. The broker is drained when no partition has a replica on
         it. Raises Refused if too few brokers would remain.
         """
-        await self._bridge.answer(self._drain(broker, cancel, timeout))
+        await self._bridge.answer(self._decommission(broker, cancel, timeout))
 
     async def remove_broker(self, broker: int, timeout: float = 30.0) -> None:
         """Unregister a broker. Raises Refused while the broker has replicas or is running."""
-        await self._bridge.answer(self._remove(broker, timeout))
+        await self._bridge.answer(self._remove_broker(broker, timeout))
 
     async def upgrade_cluster(
         self, level: int | None = None, validate_only: bool = False, timeout: float = 30.0
@@ -175,20 +172,20 @@ class AsyncAdmin(AdminCore, AsyncAdminGroups):
 
         Raises Refused unless all nodes run and know the level. With `validate_only`, it only checks this.
         """
-        await self._bridge.answer(self._upgrade(level, validate_only, timeout))
+        await self._bridge.answer(self._upgrade_cluster(level, validate_only, timeout))
 
     async def describe_logs(
         self, broker: int, partitions: Sequence[Partition] | None = None, timeout: float = 30.0
     ) -> list[LogDescription]:
         """Describe the logs of these partitions on one broker (None: all its logs), by topic id and partition index."""
-        return await self._bridge.answer(self._logs(broker, partitions, timeout))
+        return await self._bridge.answer(self._describe_logs(broker, partitions, timeout))
 
     async def usable_bytes(self, broker: int, timeout: float = 30.0) -> int:
         """Return how many bytes of records one broker can still store.
 
         At 0 the broker refuses new records, and producers try again.
         """
-        return await self._bridge.answer(self._usable(broker, timeout))
+        return await self._bridge.answer(self._usable_bytes(broker, timeout))
 
     async def close(self) -> None:
         """Cancel the calls that still wait, and end the client. A second call does nothing."""

@@ -8,23 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ..actors.messages.describe_cluster import Described
 from ..actors.messages.group_admin import GroupDescription, GroupListing
-from .errors import UnknownGroup
 from .fetch_buffer import TopicPartition
 from .group_admin import (
     GroupAdmin,
     GroupLag,
-    ids_of,
-    lags,
-    names_of,
-    of_interest,
-    partitions_of,
     queries_at,
-    with_leader,
 )
 from .internals.asyncio_bridge import OnLoop
-from .internals.core import PendingRequest
 from .internals.positions import Where
 
 
@@ -40,28 +31,21 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         """List all groups by name, or only those in these states ("Stable", "Empty", ...) and of these kinds:
         "consumer" (KIP-848) or "classic".
         """
-        return await self._bridge.answer(self._groups(states, kinds, timeout))
+        return await self._bridge.answer(self._list_groups(states, kinds, timeout))
 
     async def describe_group(self, group: str, timeout: float = 30.0) -> GroupDescription:
         """Describe a group and its members. Raises UnknownGroup."""
-        return await self._bridge.answer(self._group(group, timeout))
+        return await self._bridge.answer(self._describe_group(group, timeout))
 
     async def group_lags(self, group: str, timeout: float = 30.0) -> list[GroupLag]:
         """Return the lag of a group in each partition that it reads or has committed an offset for. Raises
         UnknownGroup.
         """
-        description = await self._bridge.answer(self._group(group, timeout))
-        committed = await self._bridge.answer(self._committed_offsets(group, timeout))
-        cluster = await self._bridge.answer(self._look(timeout))
-        places = of_interest(description, committed, cluster)
-        ends = await self._bridge.answer(self._log_offsets(queries_at(with_leader(places, cluster), "latest"), timeout))
-        return lags(description, places, committed, ends)
+        return await self._bridge.steps(self._group_lags(group, timeout))
 
     async def group_offsets(self, group: str, timeout: float = 30.0) -> dict[TopicPartition, int]:
         """Return the committed offsets of a group: for each partition, the offset of the next record to read."""
-        committed = await self._bridge.answer(self._committed_offsets(group, timeout))
-        places = of_interest(None, committed, await self._bridge.answer(self._look(timeout)))
-        return {at: committed[partition][0] for at, partition in places.items()}
+        return await self._bridge.steps(self._group_offsets(group, timeout))
 
     async def set_group_offsets(
         self, group: str, offsets: Mapping[tuple[str, int], int] | Mapping[TopicPartition, int], timeout: float = 30.0
@@ -71,10 +55,7 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         Raises GroupNotEmpty or NotAMember while the group has members, UnknownTopic, and ValueError for a negative
         offset.
         """
-        description = await self._bridge.answer(self._look(timeout))
-        ids = ids_of(description, list(offsets))
-        wanted = {ids[at]: offset for at, offset in offsets.items()}
-        await self._bridge.answer(self._set_offsets(group, wanted, names_of(description), timeout))
+        await self._bridge.steps(self._set_group_offsets(group, offsets, timeout))
 
     async def plan_reset(
         self,
@@ -88,17 +69,7 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         `partitions` None means all partitions with a committed offset; UnknownGroup is raised if there are none. Raises
         UnknownTopic.
         """
-        if partitions is None:
-            partitions = list(await self.group_offsets(group, timeout))
-            if not partitions:
-                raise UnknownGroup(f"group {group} has committed nothing: name the topics whose offsets to set")
-        places = [TopicPartition(*at) for at in partitions]
-        if isinstance(to, int):
-            return dict.fromkeys(places, to)
-        found = await self._bridge.answer(self._log_offsets(queries_at(places, to), timeout))
-        late = [at for at in places if found[at] < 0]  # no record is so recent: continue after the last one
-        ends = await self._bridge.answer(self._log_offsets(queries_at(late, "latest"), timeout))
-        return {**found, **ends}
+        return await self._bridge.steps(self._plan_reset(group, to, partitions, timeout))
 
     async def reset_group(
         self, group: str, to: Where, topics: Sequence[str] | None = None, timeout: float = 30.0
@@ -109,12 +80,7 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         `topics` None means all partitions with a committed offset. Raises the exceptions of `plan_reset` and
         `set_group_offsets`.
         """
-        places = None
-        if topics is not None:
-            places = partitions_of(await self._bridge.answer(self._look(timeout)), topics)
-        offsets = await self.plan_reset(group, to, places, timeout)
-        await self.set_group_offsets(group, offsets, timeout)
-        return offsets
+        return await self._bridge.steps(self._reset_group(group, to, topics, timeout))
 
     async def delete_group_offsets(
         self, group: str, partitions: Sequence[tuple[str, int]], timeout: float = 30.0
@@ -122,13 +88,11 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         """Delete the committed offsets of a group for these partitions. Raises UnknownGroup, and GroupNotEmpty while a
         member is subscribed to their topic.
         """
-        description = await self._bridge.answer(self._look(timeout))
-        ids = ids_of(description, partitions)
-        await self._bridge.answer(self._drop_offsets(group, list(ids.values()), names_of(description), timeout))
+        await self._bridge.steps(self._delete_group_offsets(group, partitions, timeout))
 
     async def delete_group(self, group: str, timeout: float = 30.0) -> None:
         """Delete a group without members, and its offsets. Raises GroupNotEmpty or UnknownGroup."""
-        await self._bridge.answer(self._drop_group(group, timeout))
+        await self._bridge.answer(self._delete_group(group, timeout))
 
     async def list_offsets(
         self, partitions: Sequence[tuple[str, int]], at: Where = "latest", timeout: float = 30.0
@@ -137,6 +101,3 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         of the first record at or after a time (-1 if there is no such record). Raises UnknownTopic.
         """
         return await self._bridge.answer(self._log_offsets(queries_at(partitions, at), timeout))
-
-    def _look(self, timeout: float) -> PendingRequest[Described]:
-        raise NotImplementedError

@@ -33,9 +33,10 @@ from ..actors.messages.offsets import (
     OffsetsDeleted,
     OffsetsFetched,
 )
-from .errors import Refused, UnknownTopic
+from .errors import Refused, UnknownGroup, UnknownTopic
 from .fetch_buffer import TopicPartition
-from .internals.core import ClientCore, PendingRequest
+from .internals.admin_core import AdminCore
+from .internals.core import PendingRequest, Steps
 from .internals.positions import Where, start_at
 
 ANY_TERM = -1
@@ -59,10 +60,65 @@ class GroupLag(NamedTuple):
     metadata: str = ""
 
 
-class GroupAdmin(ClientCore):
+class GroupAdmin(AdminCore):
     """The requests of the admin clients about consumer groups."""
 
-    def _groups(
+    # --- Calls of several steps
+
+    def _group_lags(self, group: str, timeout: float) -> Steps[list[GroupLag]]:
+        description = yield from self._describe_group(group, timeout)
+        committed = yield from self._committed_offsets(group, timeout)
+        cluster = yield from self._describe_cluster(timeout)
+        places = of_interest(description, committed, cluster)
+        ends = yield from self._log_offsets(queries_at(with_leader(places, cluster), "latest"), timeout)
+        return lags(description, places, committed, ends)
+
+    def _group_offsets(self, group: str, timeout: float) -> Steps[dict[TopicPartition, int]]:
+        committed = yield from self._committed_offsets(group, timeout)
+        places = of_interest(None, committed, (yield from self._describe_cluster(timeout)))
+        return {at: committed[partition][0] for at, partition in places.items()}
+
+    def _set_group_offsets(
+        self, group: str, offsets: Mapping[tuple[str, int], int] | Mapping[TopicPartition, int], timeout: float
+    ) -> Steps[None]:
+        description = yield from self._describe_cluster(timeout)
+        ids = ids_of(description, list(offsets))
+        wanted = {ids[at]: offset for at, offset in offsets.items()}
+        yield from self._commit_offsets(group, wanted, names_of(description), timeout)
+
+    def _plan_reset(
+        self, group: str, to: Where, partitions: Sequence[tuple[str, int]] | None, timeout: float
+    ) -> Steps[dict[TopicPartition, int]]:
+        if partitions is None:
+            partitions = list((yield from self._group_offsets(group, timeout)))
+            if not partitions:
+                raise UnknownGroup(f"group {group} has committed nothing: name the topics whose offsets to set")
+        places = [TopicPartition(*at) for at in partitions]
+        if isinstance(to, int):
+            return dict.fromkeys(places, to)
+        found = yield from self._log_offsets(queries_at(places, to), timeout)
+        late = [at for at in places if found[at] < 0]  # no record is so recent: continue after the last one
+        ends = yield from self._log_offsets(queries_at(late, "latest"), timeout)
+        return {**found, **ends}
+
+    def _reset_group(
+        self, group: str, to: Where, topics: Sequence[str] | None, timeout: float
+    ) -> Steps[dict[TopicPartition, int]]:
+        places = None
+        if topics is not None:
+            places = partitions_of((yield from self._describe_cluster(timeout)), topics)
+        offsets = yield from self._plan_reset(group, to, places, timeout)
+        yield from self._set_group_offsets(group, offsets, timeout)
+        return offsets
+
+    def _delete_group_offsets(self, group: str, partitions: Sequence[tuple[str, int]], timeout: float) -> Steps[None]:
+        description = yield from self._describe_cluster(timeout)
+        ids = ids_of(description, partitions)
+        yield from self._delete_offsets(group, list(ids.values()), names_of(description), timeout)
+
+    # --- Single requests
+
+    def _list_groups(
         self, states: Sequence[str], kinds: Sequence[str], timeout: float
     ) -> PendingRequest[list[GroupListing]]:
         def read(answer: object) -> list[GroupListing]:
@@ -73,7 +129,7 @@ class GroupAdmin(ClientCore):
             lambda reply: AskAllCoordinators(reply, list(states), list(kinds), int(timeout * 1000)), timeout, read
         )
 
-    def _group(self, group: str, timeout: float) -> PendingRequest[GroupDescription]:
+    def _describe_group(self, group: str, timeout: float) -> PendingRequest[GroupDescription]:
         def read(answer: object) -> GroupDescription:
             assert isinstance(answer, GroupDescribed), "DescribeGroup is answered with GroupDescribed"
             assert answer.description is not None, "an answer without an error has a description"
@@ -91,7 +147,7 @@ class GroupAdmin(ClientCore):
         request = FetchOffsets(0, group, ANY_TERM)
         return self._ask(lambda reply: AskCoordinator(reply, request, int(timeout * 1000)), timeout, read)
 
-    def _set_offsets(
+    def _commit_offsets(
         self, group: str, offsets: Mapping[Partition, int], names: Mapping[TopicId, str], timeout: float
     ) -> PendingRequest[None]:
         def read(answer: object) -> None:
@@ -102,7 +158,7 @@ class GroupAdmin(ClientCore):
         request = CommitOffsets(0, group, ANY_TERM, "", -1, wanted)
         return self._ask(lambda reply: AskCoordinator(reply, request, int(timeout * 1000)), timeout, read)
 
-    def _drop_offsets(
+    def _delete_offsets(
         self, group: str, partitions: Sequence[Partition], names: Mapping[TopicId, str], timeout: float
     ) -> PendingRequest[None]:
         def read(answer: object) -> None:
@@ -112,7 +168,7 @@ class GroupAdmin(ClientCore):
         request = DeleteOffsets(0, group, ANY_TERM, list(partitions))
         return self._ask(lambda reply: AskCoordinator(reply, request, int(timeout * 1000)), timeout, read)
 
-    def _drop_group(self, group: str, timeout: float) -> PendingRequest[None]:
+    def _delete_group(self, group: str, timeout: float) -> PendingRequest[None]:
         request = DeleteGroup(0, group, ANY_TERM)
         return self._ask(
             lambda reply: AskCoordinator(reply, request, int(timeout * 1000)), timeout, lambda answer: None

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from typing import Protocol, TypeVar, cast
+
+from msgspec.structs import replace
 
 from ...actors.clients.admin import AdminActor, RecordsRemoved
 from ...actors.clients.commands import (
@@ -19,7 +21,7 @@ from ...actors.kernel import Incarnation, Message
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import (
     MAX_PER_REQUEST,
-    AdminDone,
+    AdminQuery,
     AdminRequest,
     AlterConfigs,
     ConfigChange,
@@ -28,6 +30,7 @@ from ...actors.messages.admin import (
     ConfigResource,
     ConfigsDescribed,
     CreatePartitions,
+    CreateTopic,
     DeleteTopic,
     DescribeConfigs,
     DescribeLogs,
@@ -35,14 +38,11 @@ from ...actors.messages.admin import (
     ElectLeaders,
     ListReassignments,
     LogDescription,
-    LogsDescribed,
     PartitionOutcome,
-    PartitionsDone,
     PartitionTarget,
     RaiseLevel,
     Reassign,
     Reassignment,
-    ReassignmentsListed,
     RemoveBroker,
 )
 from ...actors.messages.consume import LATEST
@@ -51,13 +51,25 @@ from ...actors.messages.envelope import Partition, TopicId
 from ..arguments import ConfigValue, config_texts
 from ..errors import Refused, UnknownTopic, error_of
 from ..runtime import Runtime, endpoints
-from .core import ClientCore, PendingRequest, Reply
+from .core import ClientCore, PendingRequest, Reply, Steps
 from .fork_guard import ForkGuard
 
+NO_ID = 0
+NO_CLIENT = Incarnation(0)
+
 T = TypeVar("T")
+A = TypeVar("A")
+A_co = TypeVar("A_co", covariant=True)
 
 
-class _Outlet:
+class _Request(Protocol[A_co]):
+    """A request as the type checker sees it: `answer_type` decides what the function that reads the answer gets."""
+
+    @property
+    def answer_type(self) -> type[A_co]: ...
+
+
+class _ReplyCallbacks:
     """Receives responses on the I/O thread, and passes them to the waiting callers."""
 
     def __init__(self) -> None:
@@ -82,74 +94,88 @@ class AdminCore(ClientCore):
 
     def __init__(self, bootstrap: str | Sequence[str], *, runtime: Runtime | None = None) -> None:
         places = endpoints(bootstrap)
-        callbacks = _Outlet()
+        callbacks = _ReplyCallbacks()
         self._open(
             ForkGuard("admin client"), runtime, callbacks.end, lambda: AdminActor(LeadershipCache(places), callbacks)
         )
 
-    def _create(
+    # --- The two kinds of requests. Callers leave the ids at NO_ID and NO_CLIENT, and the actor fills them in.
+
+    def _change(
+        self, of: str, request: _Request[A], timeout: float, read: Callable[[A], T], partitions: int = 0
+    ) -> PendingRequest[T]:
+        """Send a request to the active controller. `AlterCluster` explains `of` and `partitions`."""
+
+        def numbered(request_id: int, client: Incarnation) -> AdminRequest:
+            return replace(cast(AdminRequest, request), id=request_id, client=client)
+
+        ms, typed = int(timeout * 1000), _reader(request.answer_type, read)
+        return self._ask(lambda reply: AlterCluster(reply, of, numbered, ms, partitions), timeout, typed)
+
+    def _query(self, query: _Request[A], timeout: float, read: Callable[[A], T], broker: int = -1) -> PendingRequest[T]:
+        """Send a query to a broker (-1: any broker)."""
+
+        def numbered(request_id: int) -> AdminQuery:
+            return replace(cast(AdminQuery, query), id=request_id)
+
+        ms, typed = int(timeout * 1000), _reader(query.answer_type, read)
+        return self._ask(lambda reply: QueryBroker(reply, numbered, ms, broker), timeout, typed)
+
+    # --- Topics
+
+    def _create_topic(
         self, name: str, partitions: int, replication: int, configs: Mapping[str, ConfigValue] | None, timeout: float
     ) -> PendingRequest[TopicId]:
-        given = config_texts(configs)
-        ms = int(timeout * 1000)
-        return self._ask(
-            lambda reply: AlterCluster.create_topic(reply, name, partitions, replication, given, ms), timeout, _topic_id
-        )
+        request = CreateTopic(NO_ID, NO_CLIENT, name, partitions, replication, config_texts(configs))
+        return self._change(name, request, timeout, lambda done: done.topic_id, partitions=1)
 
-    def _delete(self, name: str, timeout: float) -> PendingRequest[None]:
-        return self._change(name, lambda n, me: DeleteTopic(n, me, name), timeout)
+    def _delete_topic(self, name: str, timeout: float) -> PendingRequest[None]:
+        return self._change(name, DeleteTopic(NO_ID, NO_CLIENT, name), timeout, _no_result)
+
+    def _add_partitions(self, topic: str, total: int, timeout: float) -> PendingRequest[None]:
+        return self._change(topic, CreatePartitions(NO_ID, NO_CLIENT, topic, total), timeout, _no_result, total)
 
     def _delete_records(
         self, topic: str, offsets: Mapping[int, int | None], timeout: float
     ) -> PendingRequest[dict[int, int]]:
         wanted = {index: LATEST if offset is None else offset for index, offset in offsets.items()}
-        return self._ask(lambda reply: RemoveRecords(reply, topic, wanted, int(timeout * 1000)), timeout, _starts)
+        read = _reader(RecordsRemoved, lambda removed: removed.starts)
+        return self._ask(lambda reply: RemoveRecords(reply, topic, wanted, int(timeout * 1000)), timeout, read)
 
-    def _look(self, timeout: float) -> PendingRequest[Described]:
-        return self._ask(lambda reply: DescribeCluster(reply, None, int(timeout * 1000)), timeout, _description)
+    def _describe(self, names: list[str] | None, timeout: float, read: Callable[[Described], T]) -> PendingRequest[T]:
+        ms = int(timeout * 1000)
+        return self._ask(lambda reply: DescribeCluster(reply, names, ms), timeout, _reader(Described, read))
 
-    def _list(self, timeout: float) -> PendingRequest[list[str]]:
-        def names(answer: object) -> list[str]:
-            return sorted(topic.name for topic in _description(answer).topics)
+    def _describe_cluster(self, timeout: float) -> PendingRequest[Described]:
+        return self._describe(None, timeout, lambda cluster: cluster)
 
-        return self._ask(lambda reply: DescribeCluster(reply, None, int(timeout * 1000)), timeout, names)
+    def _list_topics(self, timeout: float) -> PendingRequest[list[str]]:
+        return self._describe(None, timeout, lambda cluster: sorted(topic.name for topic in cluster.topics))
 
-    def _describe(self, names: Sequence[str] | None, timeout: float) -> PendingRequest[list[TopicDescription]]:
-        asked = None if names is None else list(names)
+    def _describe_topics(self, names: Sequence[str] | None, timeout: float) -> PendingRequest[list[TopicDescription]]:
+        wanted = None if names is None else list(names)
 
-        def topics(answer: object) -> list[TopicDescription]:
-            found = {topic.name: topic for topic in _description(answer).topics}
-            if asked is None:
+        def topics(cluster: Described) -> list[TopicDescription]:
+            found = {topic.name: topic for topic in cluster.topics}
+            if wanted is None:
                 return [found[name] for name in sorted(found)]
-            for name in asked:
+            for name in wanted:
                 if name not in found:
                     raise UnknownTopic(f"there is no topic {name}: create it first, or check its name")
-            return [found[name] for name in asked]
+            return [found[name] for name in wanted]
 
-        return self._ask(lambda reply: DescribeCluster(reply, asked, int(timeout * 1000)), timeout, topics)
+        return self._describe(wanted, timeout, topics)
 
-    # --- Changes to topics and brokers
-
-    def _change(
-        self, of: str, request: Callable[[int, Incarnation], AdminRequest], timeout: float, partitions: int = 0
-    ) -> PendingRequest[None]:
-        def make(reply: Reply) -> Message:
-            return AlterCluster(reply, of, request, int(timeout * 1000), partitions)
-
-        return self._ask(make, timeout, lambda answer: None)
-
-    def _add_partitions(self, topic: str, total: int, timeout: float) -> PendingRequest[None]:
-        return self._change(topic, lambda n, me: CreatePartitions(n, me, topic, total), timeout, total)
+    # --- Configs
 
     def _alter_configs(
         self, kind: ConfigKind, name: str, changes: Sequence[ConfigChange], timeout: float
     ) -> PendingRequest[None]:
         of = name if kind == "topic" else f"broker {name}" if name else "all brokers"
-        return self._change(of, lambda n, me: AlterConfigs(n, me, kind, name, list(changes)), timeout)
+        return self._change(of, AlterConfigs(NO_ID, NO_CLIENT, kind, name, list(changes)), timeout, _no_result)
 
     def _describe_configs(self, kind: ConfigKind, name: str, timeout: float) -> PendingRequest[list[ConfigEntry]]:
-        def read(answer: object) -> list[ConfigEntry]:
-            assert isinstance(answer, ConfigsDescribed)
+        def read(answer: ConfigsDescribed) -> list[ConfigEntry]:
             [description] = answer.resources
             if description.error is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 raise UnknownTopic(description.reason, description.error)
@@ -157,76 +183,61 @@ class AdminCore(ClientCore):
                 raise Refused(description.reason, description.error)
             return description.entries
 
-        return self._inquire(lambda n: DescribeConfigs(n, [ConfigResource(kind, name)]), timeout, read)
+        return self._query(DescribeConfigs(NO_ID, [ConfigResource(kind, name)]), timeout, read)
 
-    def _drain(self, broker: int, cancel: bool, timeout: float) -> PendingRequest[None]:
-        return self._change(f"broker {broker}", lambda n, me: DrainBroker(n, me, broker, cancel), timeout)
+    # --- Brokers and the cluster
 
-    def _remove(self, broker: int, timeout: float) -> PendingRequest[None]:
-        return self._change(f"broker {broker}", lambda n, me: RemoveBroker(n, me, broker), timeout)
+    def _decommission(self, broker: int, cancel: bool, timeout: float) -> PendingRequest[None]:
+        return self._change(f"broker {broker}", DrainBroker(NO_ID, NO_CLIENT, broker, cancel), timeout, _no_result)
 
-    def _upgrade(self, level: int | None, validate_only: bool, timeout: float) -> PendingRequest[None]:
-        wanted = HIGHEST_LEVEL if level is None else level
-        return self._change("the cluster level", lambda n, me: RaiseLevel(n, me, wanted, validate_only), timeout)
+    def _remove_broker(self, broker: int, timeout: float) -> PendingRequest[None]:
+        return self._change(f"broker {broker}", RemoveBroker(NO_ID, NO_CLIENT, broker), timeout, _no_result)
+
+    def _upgrade_cluster(self, level: int | None, validate_only: bool, timeout: float) -> PendingRequest[None]:
+        request = RaiseLevel(NO_ID, NO_CLIENT, HIGHEST_LEVEL if level is None else level, validate_only)
+        return self._change("the cluster level", request, timeout, _no_result)
+
+    def _describe_logs(
+        self, broker: int, partitions: Sequence[Partition] | None, timeout: float
+    ) -> PendingRequest[list[LogDescription]]:
+        query = DescribeLogs(NO_ID, None if partitions is None else list(partitions))
+        return self._query(query, timeout, lambda answer: answer.logs, broker)
+
+    def _usable_bytes(self, broker: int, timeout: float) -> PendingRequest[int]:
+        return self._query(DescribeLogs(NO_ID, []), timeout, lambda answer: answer.usable, broker)
 
     # --- Placement and leaders of partitions
 
-    def _reassign(self, targets: Sequence[PartitionTarget], timeout: float) -> PendingRequest[list[PartitionOutcome]]:
-        """Start the moves. The response lists only the refused partitions."""
-        return self._outcomes(lambda n, me: Reassign(n, me, list(targets)), timeout, refused_only=True)
-
-    def _elect(
-        self,
-        partitions: Sequence[tuple[str, int]] | None,
-        leaders: Mapping[tuple[str, int], int] | None,
-        timeout: float,
-    ) -> PendingRequest[list[PartitionOutcome]]:
-        """With `leaders`, request an unclean election of these brokers."""
-        if leaders is not None:
-            named = [(topic, index, leader) for (topic, index), leader in sorted(leaders.items())]
-            return self._outcomes(lambda n, me: ElectLeaders(n, me, sorted(leaders), True, named), timeout)
-        asked = None if partitions is None else list(partitions)
-        return self._outcomes(lambda n, me: ElectLeaders(n, me, asked), timeout)
-
-    def _outcomes(
-        self, request: Callable[[int, Incarnation], AdminRequest], timeout: float, *, refused_only: bool = False
-    ) -> PendingRequest[list[PartitionOutcome]]:
-        def read(answer: object) -> list[PartitionOutcome]:
-            assert isinstance(answer, PartitionsDone)
-            return [one for one in answer.outcomes if not refused_only or one.error is not ErrorCode.NONE]
-
-        return self._ask(
-            lambda reply: AlterCluster(reply, "the partitions", request, int(timeout * 1000)), timeout, read
-        )
+    def _reassign(
+        self, targets: Mapping[tuple[str, int], Sequence[int] | None], timeout: float
+    ) -> Steps[list[PartitionOutcome]]:
+        """Start the moves, with as many requests as their number needs. Returns only the refused partitions."""
+        every = [
+            PartitionTarget(topic, index, None if replicas is None else list(replicas))
+            for (topic, index), replicas in targets.items()
+        ]
+        refused: list[PartitionOutcome] = []
+        for first in range(0, len(every), MAX_PER_REQUEST):
+            request = Reassign(NO_ID, NO_CLIENT, every[first : first + MAX_PER_REQUEST])
+            outcomes = yield from self._change("the partitions", request, timeout, lambda done: done.outcomes)
+            refused += [outcome for outcome in outcomes if outcome.error is not ErrorCode.NONE]
+        return refused
 
     def _reassignments(self, timeout: float) -> PendingRequest[list[Reassignment]]:
-        def read(answer: object) -> list[Reassignment]:
-            assert isinstance(answer, ReassignmentsListed)
-            return answer.reassignments
+        return self._query(ListReassignments(NO_ID), timeout, lambda answer: answer.reassignments)
 
-        return self._inquire(ListReassignments, timeout, read)
+    def _elect_leaders(
+        self, partitions: Sequence[tuple[str, int]] | None, timeout: float
+    ) -> PendingRequest[list[PartitionOutcome]]:
+        request = ElectLeaders(NO_ID, NO_CLIENT, None if partitions is None else list(partitions))
+        return self._change("the partitions", request, timeout, lambda done: done.outcomes)
 
-    def _logs(
-        self, broker: int, partitions: Sequence[Partition] | None, timeout: float
-    ) -> PendingRequest[list[LogDescription]]:
-        def read(answer: object) -> list[LogDescription]:
-            assert isinstance(answer, LogsDescribed)
-            return answer.logs
-
-        asked = None if partitions is None else list(partitions)
-        return self._inquire(lambda n: DescribeLogs(n, asked), timeout, read, broker)
-
-    def _usable(self, broker: int, timeout: float) -> PendingRequest[int]:
-        def read(answer: object) -> int:
-            assert isinstance(answer, LogsDescribed)
-            return answer.usable
-
-        return self._inquire(lambda n: DescribeLogs(n, []), timeout, read, broker)
-
-    def _inquire(
-        self, make_request: Callable[[int], Message], timeout: float, read: Callable[[object], T], broker: int = -1
-    ) -> PendingRequest[T]:
-        return self._ask(lambda reply: QueryBroker(reply, make_request, int(timeout * 1000), broker), timeout, read)
+    def _elect_unclean(
+        self, leaders: Mapping[tuple[str, int], int], timeout: float
+    ) -> PendingRequest[list[PartitionOutcome]]:
+        named = [(topic, index, leader) for (topic, index), leader in sorted(leaders.items())]
+        request = ElectLeaders(NO_ID, NO_CLIENT, sorted(leaders), True, named)
+        return self._change("the partitions", request, timeout, lambda done: done.outcomes)
 
 
 def config_changes(
@@ -248,28 +259,15 @@ def broker_name(broker: int | None) -> str:
     return "" if broker is None else str(broker)
 
 
-def in_parts(
-    targets: Mapping[tuple[str, int], Sequence[int] | None],
-) -> Iterator[list[PartitionTarget]]:
-    """Split the targets into lists that are small enough for one request each."""
-    every = [
-        PartitionTarget(topic, index, None if replicas is None else list(replicas))
-        for (topic, index), replicas in targets.items()
-    ]
-    for first in range(0, len(every), MAX_PER_REQUEST):
-        yield every[first : first + MAX_PER_REQUEST]
+def _reader(answer_type: type[A], read: Callable[[A], T]) -> Callable[[object], T]:
+    """Return a function that checks the type of an answer, and then reads it."""
+
+    def checked_read(answer: object) -> T:
+        assert isinstance(answer, answer_type), f"the answer must be {answer_type.__name__}, and is {answer!r}"
+        return read(answer)
+
+    return checked_read
 
 
-def _topic_id(answer: object) -> TopicId:
-    assert isinstance(answer, AdminDone), "CreateTopic is answered with AdminDone"
-    return answer.topic_id
-
-
-def _starts(answer: object) -> dict[int, int]:
-    assert isinstance(answer, RecordsRemoved), "RemoveRecords is answered with RecordsRemoved"
-    return answer.starts
-
-
-def _description(answer: object) -> Described:
-    assert isinstance(answer, Described), "Describe is answered with Described"
-    return answer
+def _no_result(answer: object) -> None:
+    """Read an answer that only says that the request has succeeded."""

@@ -18,7 +18,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TypeVar
 
-from .core import GRACE, ClientCore, PendingRequest, Reply
+from .core import GRACE, ClientCore, PendingRequest, Reply, Steps
 
 T = TypeVar("T")
 
@@ -72,6 +72,16 @@ class Bridge:
         """Wait for a response without blocking the loop: the counterpart of `PendingRequest.wait`."""
         await self.arrival(request.reply, request.patience)
         return request.answer()
+
+    async def steps(self, steps: Steps[T]) -> T:
+        """Run a call of several steps without blocking the loop: the counterpart of `wait_for_steps`."""
+        while True:
+            try:
+                request = next(steps)
+            except StopIteration as end:
+                result: T = end.value
+                return result
+            await self.arrival(request.reply, request.patience)
 
     def look(self) -> None:
         """Like `wake`, but immediately. Only for code that runs on the loop."""

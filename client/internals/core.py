@@ -7,10 +7,10 @@ with conditions, the asyncio shell waits on the application's event loop. So bot
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 from weakref import ref
 
 from ...actors.clients.commands import Close
@@ -86,6 +86,28 @@ class PendingRequest(Generic[T]):
         """Block until the response arrives, and return it."""
         self.reply.wait(self.patience)
         return self.answer()
+
+    def __iter__(self) -> Steps[T]:
+        """Let `yield from request` wait for the response in a call of several steps."""
+        yield self
+        return self.answer()
+
+
+Steps = Generator[PendingRequest[Any], None, T]
+"""A call that needs several requests, written once for both kinds of clients. The generator yields each request, and
+continues when the caller has waited for it: with `wait_for_steps`, or with `Bridge.steps` on an event loop.
+"""
+
+
+def wait_for_steps(steps: Steps[T]) -> T:
+    """Block until a call of several steps is complete, and return its result."""
+    while True:
+        try:
+            request = next(steps)
+        except StopIteration as end:
+            result: T = end.value
+            return result
+        request.reply.wait(request.patience)
 
 
 def call_back(calls: Iterable[Callable[[], object]]) -> None:
