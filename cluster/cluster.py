@@ -1,19 +1,9 @@
 """A cluster for programs and tests, with methods that cause failures.
 
-    with Cluster(brokers=3) as cluster:
-        cluster.create_topic("orders", partitions=6)
-        cluster.kill(cluster.leader("orders", 0))     # kill -9
-        cluster.restart(1)
-
-With `isolation="process"` each node is a process. A launcher, which is also a process, forks the nodes, so the calling
-program may have clients and threads. With `isolation="thread"` all nodes are threads of the calling process. They start
-faster, but they share the interpreter lock with the program, and end when the program ends.
-
-Without `data` a cluster uses a temporary directory and removes it at the end, even if the program is killed with -9.
-
-With `links="proxied"` nodes connect to each other through a proxy, which can cut, slow and reset their connections:
-`isolate`, `cut`, `slow`, `reset`, `heal`. With direct links, `isolate`, `cut` and `heal` still work for threads, but
-not for processes.
+with Cluster(brokers=3) as cluster:
+    cluster.create_topic("orders", partitions=6)
+    cluster.kill(cluster.leader("orders", 0))     # kill -9
+    cluster.restart(1)
 """
 
 import os
@@ -53,7 +43,20 @@ if TYPE_CHECKING:
 
 @checked()
 class Cluster:
-    """A cluster on this machine; see the module's description. Node ids go from 1 to `brokers`.
+    """A cluster on this machine, with methods that cause failures. Node ids go from 1 to `brokers`.
+
+    A `with` statement starts and stops it. Without `data` a cluster uses a temporary directory and removes it at the
+    end, even if the program is killed with -9. With `data` it keeps its records in that directory for the next start.
+
+    With `isolation="process"` each node is a process. A launcher, which is also a process, forks the nodes, so the
+    calling program may have clients and threads. With `isolation="thread"` all nodes are threads of the calling
+    process. They start faster, but they share the interpreter lock with the program, and end when the program ends.
+
+    With `links="proxied"` nodes connect to each other through a proxy, which can cut, slow and reset their connections:
+    `isolate`, `cut`, `slow`, `reset`, `heal`. With direct links, `isolate`, `cut` and `heal` still work for threads,
+    but not for processes.
+
+    `faults`, `requests`, `advance`, `freeze` and `thaw` need `faults="allowed"`, and raise ClusterRefused without it.
 
     Only one thread at a time may call its methods. The clients that it creates may be used from any thread.
     """
@@ -121,7 +124,7 @@ class Cluster:
                 load_into(self._formatted, self._origin)  # meanwhile the launcher imports its modules
                 self._start_in_sync()
         except BaseException:
-            self._end(temporary, directory)
+            self._clean_up(temporary, directory)
             raise
 
     def _configured(self, directory: Path) -> ClusterConfig:
@@ -138,16 +141,17 @@ class Cluster:
     def stop(self, patience: float = STOP_PATIENCE) -> None:
         """Stop every node: cleanly if the data is kept, at once if it is temporary. A second call does nothing.
 
-        In a forked child process the call does nothing either, because the cluster still serves the parent process.
+        A node that needs more than `patience` seconds is killed. In a forked child process the call does nothing,
+        because the cluster still serves the parent process.
         """
         if self._backend is None or (self._guard is not None and self._guard.forked):
             return
         temporary = self._data is None
         if not temporary:
             self._backend.stop(patience)
-        self._end(temporary, self.directory)
+        self._clean_up(temporary, self.directory)
 
-    def _end(self, temporary: bool, directory: Path) -> None:
+    def _clean_up(self, temporary: bool, directory: Path) -> None:
         self._close_admin()
         if self._backend is not None:
             self._backend.close()
@@ -171,12 +175,12 @@ class Cluster:
         """
         if dead := sorted(set(self.nodes) - set(self.alive())):
             raise ClusterRefused(f"a snapshot needs all nodes: start node {dead[0]} again with restart({dead[0]}).")
-        self._let_nodes_work()
-        await_in_sync(self._asking())
-        await_committed(self._asking())
+        self._heal_and_resume()
+        await_in_sync(self._own_admin())
+        await_committed(self._own_admin())
         snapshot = Snapshot(self.formatted, self._isolation)
         self._close_admin()
-        self._hosts().stop(STOP_PATIENCE)
+        self._running_backend().stop(STOP_PATIENCE)
         try:
             save(snapshot)
         except BaseException:
@@ -194,7 +198,7 @@ class Cluster:
         check_usable(snapshot)
         if snapshot.source.cluster_id != self.formatted.cluster_id or self.nodes != snapshot.nodes:
             raise ClusterRefused("this snapshot is of another cluster: start a copy of that one with Cluster.fork.")
-        self._let_nodes_work()
+        self._heal_and_resume()
         self._close_admin()
         for node in self.alive():
             self.kill(node)
@@ -214,16 +218,16 @@ class Cluster:
         fork._origin = snapshot
         return fork.start()
 
-    def _let_nodes_work(self) -> None:
+    def _heal_and_resume(self) -> None:
         with suppress(NotPossible):  # direct links between processes have no faults
             self.heal()
         for node in self.alive():
             self.resume(node)
 
     def _start_in_sync(self) -> None:
-        self._hosts().start()
-        await_in_sync(self._asking())
-        self._asking().elect_leaders()  # otherwise the broker that stopped last leads every partition
+        self._running_backend().start()
+        await_in_sync(self._own_admin())
+        self._own_admin().elect_leaders()  # otherwise the broker that stopped last leads every partition
 
     # --- Addresses and directories ---
 
@@ -276,14 +280,14 @@ class Cluster:
         self, name: str, partitions: int = -1, replication: int = -1, configs: Mapping[str, ConfigValue] | None = None
     ) -> None:
         """Create a topic, and return when every partition has a leader. -1 means the cluster's default."""
-        self._asking().create_topic(name, partitions, replication, configs)
+        self._own_admin().create_topic(name, partitions, replication, configs)
 
     def delete_topic(self, name: str) -> None:
-        """Delete a topic and all its records."""
-        self._asking().delete_topic(name)
+        """Delete a topic and all its records. Raises UnknownTopic if the topic does not exist."""
+        self._own_admin().delete_topic(name)
 
     def leader(self, topic: str, partition: int) -> int:
-        """Return the node that leads a partition, or -1 if the partition has no leader."""
+        """Return the node that leads a partition, or -1 if the partition has no leader. Raises UnknownTopic."""
         leaders = self.leaders(topic)
         if partition >= len(leaders):
             raise ValueError(f"{topic} has {len(leaders)} partitions, there is no partition {partition}")
@@ -291,12 +295,12 @@ class Cluster:
 
     def leaders(self, topic: str) -> list[int]:
         """Return the leader of each partition, in the order of the partitions; -1 for a partition without a leader."""
-        [description] = self._asking().describe_topics([topic])
+        [description] = self._own_admin().describe_topics([topic])
         return [found.leader for found in sorted(description.partitions, key=lambda partition: partition.index)]
 
     def isr(self, topic: str, partition: int) -> list[int]:
         """Return the nodes that are in the ISR of a partition."""
-        [description] = self._asking().describe_topics([topic])
+        [description] = self._own_admin().describe_topics([topic])
         return next((sorted(found.isr) for found in description.partitions if found.index == partition), [])
 
     def workloads(self) -> "dict[int, WorkloadStatus]":
@@ -307,7 +311,7 @@ class Cluster:
 
     def controller(self) -> int:
         """Return the node with the active controller, or -1 if the brokers know of none."""
-        return self._asking().describe_cluster().controller
+        return self._own_admin().describe_cluster().controller
 
     def await_isr(self, topic: str, timeout: float = 30.0) -> float:
         """Wait until every replica of every partition is in sync, and return how many seconds that took.
@@ -317,7 +321,7 @@ class Cluster:
         began = time.monotonic()
         while True:
             try:
-                [description] = self._asking().describe_topics([topic])
+                [description] = self._own_admin().describe_topics([topic])
             except BarnabasError:
                 if time.monotonic() - began > timeout:
                     raise
@@ -332,63 +336,63 @@ class Cluster:
 
     def process(self, node: int) -> NodeProcess:
         """Return the process of a running node. Raises NotPossible if nodes are threads."""
-        return self._hosts(node).process(node)
+        return self._running_backend(node).process(node)
 
     def alive(self) -> list[int]:
         """Return the nodes that are running, paused ones included."""
-        return self._hosts().alive()
+        return self._running_backend().alive()
 
     def kill(self, node: int) -> None:
         """Kill a node as `kill -9` does, and return when it has ended."""
-        self._hosts(node).kill(node)
+        self._running_backend(node).kill(node)
 
     def pause(self, node: int) -> None:
         """Pause a node as SIGSTOP does: it does nothing, but its connections stay open."""
-        self._hosts(node).pause(node)
+        self._running_backend(node).pause(node)
 
     def resume(self, node: int) -> None:
         """Let a paused node continue, as SIGCONT does."""
-        self._hosts(node).resume(node)
+        self._running_backend(node).resume(node)
 
     def restart(self, *nodes: int) -> None:
         """Start nodes again on the same ports and data, and return when they serve. Running nodes are stopped first.
 
         Raises ClusterRefused if one of these nodes does not serve. The others keep running.
         """
-        self._hosts(*nodes).restart(nodes)
+        self._running_backend(*nodes).restart(nodes)
 
     def isolate(self, node: int) -> None:
         """Block all traffic between this node and the other nodes, in both directions. Clients still reach the node.
 
         Raises NotPossible if nodes are processes and links are direct.
         """
-        self._hosts(node).links.isolate(node)
+        self._running_backend(node).links.isolate(node)
 
     def cut(self, source: int, target: int) -> None:
         """Block the traffic from `source` to `target`, but not back. Raises NotPossible when `isolate` does."""
-        self._hosts(source, target).links.cut(source, target)
+        self._running_backend(source, target).links.cut(source, target)
 
     def slow(self, source: int, target: int, *, delay_ms: int = 0, jitter_ms: int = 0, bytes_per_s: int = 0) -> None:
         """Delay all traffic from `source` to `target` by `delay_ms`, and each piece by a random time of up to
         `jitter_ms` more. `bytes_per_s` limits the rate (0: no limit). Raises NotPossible if links are direct.
         """
-        self._hosts(source, target).links.slow(
+        self._running_backend(source, target).links.slow(
             source, target, delay_ms=delay_ms, jitter_ms=jitter_ms, bytes_per_s=bytes_per_s
         )
 
     def reset(self, source: int, target: int) -> None:
         """Reset all connections between two nodes. The nodes connect again. Raises NotPossible if links are direct."""
-        self._hosts(source, target).links.reset(source, target)
+        self._running_backend(source, target).links.reset(source, target)
 
     def heal(self, *nodes: int) -> None:
         """Undo `isolate`, `cut` and `slow` on all links from and to these nodes (none given: on all links)."""
-        self._hosts(*nodes).links.heal(*nodes)
+        self._running_backend(*nodes).links.heal(*nodes)
 
     # --- Only with faults="allowed"; otherwise these raise ClusterRefused ---
 
     @property
     def faults(self) -> "ProtocolFaults":
-        """Makes brokers fail, delay or disconnect the requests of Kafka clients."""
+        """The faults for Kafka clients: its methods make brokers fail, delay or disconnect their requests."""
         from .faults.protocol import ProtocolFaults
 
         return ProtocolFaults(self.formatted)
@@ -416,28 +420,28 @@ class Cluster:
         parts = {"days": (days, 86_400), "hours": (hours, 3_600), "minutes": (minutes, 60), "seconds": (seconds, 1)}
         parts["by"] = (by.total_seconds(), 1)
         total = sum(as_amount(name, amount, 0, FOREVER) * unit for name, (amount, unit) in parts.items())
-        self._time().advance(round(total * 1000), sessions=sessions)
+        self._time_control().advance(round(total * 1000), sessions=sessions)
 
     def freeze(self) -> AbstractContextManager[object]:
         """Stop the timeouts for silent brokers, controllers and group members, until `thaw` or the end of a `with`
         statement. The cluster continues to serve.
         """
-        self._time().freeze()
+        self._time_control().freeze()
         frozen = ExitStack()
         frozen.callback(self.thaw)
         return frozen
 
     def thaw(self) -> None:
         """Undo `freeze`. Sessions begin again."""
-        self._time().thaw()
+        self._time_control().thaw()
 
-    def _time(self) -> "TimeControl":
+    def _time_control(self) -> "TimeControl":
         from .faults.disk_and_clock import control_directory
         from .faults.time_control import TimeControl
 
-        return TimeControl(control_directory(self.formatted), self._hosts().running)
+        return TimeControl(control_directory(self.formatted), self._running_backend().running)
 
-    def _hosts(self, *nodes: int) -> NodeBackend:
+    def _running_backend(self, *nodes: int) -> NodeBackend:
         for node in nodes:
             known_node(self.formatted, node)
         if self._backend is None or self._guard is None:
@@ -450,7 +454,7 @@ class Cluster:
             self._admin.close()
             self._admin = None
 
-    def _asking(self) -> Admin:
+    def _own_admin(self) -> Admin:
         if self._admin is None:
             self._admin = self.admin()
         return self._admin

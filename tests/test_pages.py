@@ -1,9 +1,12 @@
 """Every relative link in Markdown files leads to an existing file and heading."""
 
 import re
+import runpy
 from pathlib import Path
 
 import pytest
+
+from barnabas import Admin, Cluster
 
 ROOT = Path(__file__).resolve().parent.parent
 ELSEWHERE = {"src", "build", "dist"}  # links to folders that are checked anyway, and the results of builds
@@ -51,3 +54,10 @@ def test_a_broken_link_would_be_found(tmp_path: Path) -> None:
         ("", "e"),
         ("i.svg", ""),
     ]
+
+
+def test_the_reference_is_current_and_has_every_public_member() -> None:
+    page = (ROOT / "docs" / "reference.md").read_text("utf-8")
+    assert page == runpy.run_path(str(ROOT / "tools" / "reference.py"))["page"](), "run python tools/reference.py"
+    members = {f"{kind.__name__}.{name}" for kind in (Admin, Cluster) for name in dir(kind) if name[0] != "_"}
+    assert set(re.findall(r"^### (.+)$", page, re.MULTILINE)) == members

@@ -8,6 +8,10 @@ so `apply` raises an exception and the node stops, while the others continue (R1
 
 `apply` checks single records only. `violations` checks the whole image (P19), for simulations and tests. Within a batch
 such a check would fail: for example, a broker is fenced before its partitions get new leaders.
+
+A subject that does not depend on brokers and partitions, such as users or quotas, gets a small image in a module of its
+own. `MetadataImage` holds it in one field, and passes its records on to it in `_apply`. Only `_as_snapshot` and
+`from_snapshot` convert between the image and a `Snapshot`.
 """
 
 from __future__ import annotations
@@ -110,8 +114,8 @@ class MetadataImage:
     ) -> dict[str, str]:
         """Return the topic defaults that would result if all brokers had these configs, or if this were the file."""
         set_for_all = self.broker_configs.get(ALL_BROKERS, {}) if configs is None else configs
-        said = file or self.defaults
-        return {**({} if said is None else said.configs), **topic_defaults(set_for_all)}
+        defaults = file or self.defaults
+        return {**({} if defaults is None else defaults.configs), **topic_defaults(set_for_all)}
 
     def broker_config(self, name: str, broker: int = ALL_BROKERS) -> str:
         """Return the value for this broker, otherwise that for all brokers, otherwise that in the cluster file,
@@ -169,11 +173,11 @@ class MetadataImage:
             case BrokerRegistered():
                 self._broker_registered(record)
             case BrokerFenced(broker=broker, broker_epoch=epoch):
-                self.brokers[broker] = replace(self._known(broker, epoch), fenced=True)
+                self.brokers[broker] = replace(self._broker_in_epoch(broker, epoch), fenced=True)
             case BrokerUnfenced(broker=broker, broker_epoch=epoch):
-                self.brokers[broker] = replace(self._known(broker, epoch), fenced=False)
+                self.brokers[broker] = replace(self._broker_in_epoch(broker, epoch), fenced=False)
             case BrokerStopping(broker=broker, broker_epoch=epoch):
-                self.brokers[broker] = replace(self._known(broker, epoch), stopping=True)
+                self.brokers[broker] = replace(self._broker_in_epoch(broker, epoch), stopping=True)
             case TopicCreated(id=topic_id, name=name, configs=configs):
                 self._expect(topic_id not in self.topics, f"topic {topic_id} exists")
                 self._expect(name not in self.topic_ids, f"topic {name!r} exists")
@@ -201,14 +205,14 @@ class MetadataImage:
                 self._expect(level > self.level, f"level {level} after level {self.level}")
                 self.level = level
             case ClusterDefaults():
-                self._keep_fixed(record)
+                self._keep_fixed_configs(record)
                 self.defaults = record
                 self.topic_defaults = self.topic_defaults_with()
             case BrokerDraining(broker=broker, draining=draining):
                 self._expect(broker in self.brokers, f"b{broker} is unknown")
                 self.brokers[broker] = replace(self.brokers[broker], draining=draining)
             case BrokerRemoved(broker=broker, broker_epoch=epoch):
-                self.removed[broker] = replace(self._known(broker, epoch), draining=False)
+                self.removed[broker] = replace(self._broker_in_epoch(broker, epoch), draining=False)
                 del self.brokers[broker]
                 self.broker_configs.pop(broker, None)
             case TopicConfigured(id=topic_id, configs=configs):
@@ -221,7 +225,7 @@ class MetadataImage:
             case _:
                 raise ImpossibleRecord(f"at offset {self.end}: a record that cannot be applied: {record!r}")
 
-    def _keep_fixed(self, file: ClusterDefaults) -> None:
+    def _keep_fixed_configs(self, file: ClusterDefaults) -> None:
         """Keep the configs that cannot be altered: each topic keeps its present value, even if that came from the
         defaults.
         """
@@ -269,7 +273,7 @@ class MetadataImage:
             pristine=True,
         )
         state = replace(state, pristine=self._pristine(state))
-        self._shape(state)
+        self._check_partition(state)
         self.topics[partition.topic] = replace(topic, partitions=topic.partitions + 1)
         self.partitions[partition] = state
 
@@ -307,7 +311,7 @@ class MetadataImage:
             offline=tuple(record.offline),
         )
         after = replace(after, pristine=self._pristine(after))
-        self._shape(after)
+        self._check_partition(after)
         self.partitions[partition] = after
 
     def _request_done(self, record: RequestDone) -> None:
@@ -318,11 +322,11 @@ class MetadataImage:
         self._expect(key not in self.requests, f"request {record.request} of {record.client} was done before")
         self.requests[key] = record
 
-    def _shape(self, state: PartitionState) -> None:
+    def _check_partition(self, state: PartitionState) -> None:
         for sentence in shape(state):
             raise ImpossibleRecord(f"at offset {self.end}: {self.name(state.partition)}: {sentence}")
 
-    def _known(self, broker: int, epoch: int) -> BrokerState:
+    def _broker_in_epoch(self, broker: int, epoch: int) -> BrokerState:
         state = self.brokers.get(broker)
         if state is None or state.epoch != epoch:
             known = "unknown" if state is None else f"in epoch {state.epoch}"
@@ -335,7 +339,7 @@ class MetadataImage:
 
     # --- The whole image
 
-    def _description(self) -> Snapshot:
+    def _as_snapshot(self) -> Snapshot:
         return Snapshot(
             end=self.end,
             controller=self.controller,
@@ -356,11 +360,11 @@ class MetadataImage:
         """Return a hash of the whole state, which is equal on all nodes at the same offset. It costs as much as a
         snapshot.
         """
-        return blake2b(encode_snapshot(self._description()), digest_size=16).hexdigest()
+        return blake2b(encode_snapshot(self._as_snapshot()), digest_size=16).hexdigest()
 
     def to_snapshot(self) -> bytes:
         """Encode the whole state. Loading it replaces reading the log below `end`."""
-        return encode_snapshot(self._description())
+        return encode_snapshot(self._as_snapshot())
 
     @classmethod
     def from_snapshot(cls, data: bytes) -> MetadataImage:
