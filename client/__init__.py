@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from ..actors.messages.describe_cluster import PartitionDescription as PartitionDescription
     from ..actors.messages.describe_cluster import TopicDescription as TopicDescription
     from ..actors.messages.envelope import Partition as Partition
+    from ..actors.messages.envelope import TopicId as TopicId
     from ..actors.messages.group_admin import GroupDescription as GroupDescription
     from ..actors.messages.group_admin import GroupListing as GroupListing
     from ..actors.messages.group_admin import MemberDescription as MemberDescription
@@ -67,6 +68,7 @@ _HOMES = {
     "Runtime": ".runtime",
     "SendFuture": ".delivery",
     "TopicDescription": "..actors.messages.describe_cluster",
+    "TopicId": "..actors.messages.envelope",
     "TopicPartition": ".fetch_buffer",
     "TopicPartitions": "..actors.messages.groups",
 }

@@ -519,7 +519,7 @@ class Broker(Actor):
         for partition in partitions:
             self.roles.take(partition, ctx)
         if self.roles.pending:
-            ctx.set_timer(RolesTimer(), 1)  # not 0, which would fire before other messages are handled
+            ctx.set_timer(RolesTimer(), 1)  # a short pause for heartbeats and clients
         self.follower_fetches.sessions.flush_replies(ctx)  # followers hear of a new role without delay
         self._flush_replies(ctx)
         self.fetchers.poll(self.broker_epoch, ctx)
