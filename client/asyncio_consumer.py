@@ -38,14 +38,14 @@ class AsyncConsumer(ConsumerCore, OnLoop):
         """
         while not self._guard.closed:
             if self._group is not None:
-                await self._tend()
+                await self._run_rebalance_callbacks()
             record = self._next()
             if record is not None:
                 yield record
             elif self._load():
                 await asyncio.sleep(0)  # let other tasks run, even if there are always more records
             else:
-                await self._bridge.until(self._something, None)
+                await self._bridge.until(self._has_poll_work, None)
 
     async def poll(self, timeout: float = 1.0, max_records: int = 500) -> list[ConsumerRecord]:
         """Return the next records, those of each partition in order. Returns an empty list if none arrives within
@@ -58,12 +58,12 @@ class AsyncConsumer(ConsumerCore, OnLoop):
         bridge = self._bridge
         end = bridge.loop.time() + timeout
         while True:
-            await self._tend()
+            await self._run_rebalance_callbacks()
             taken = self._take(max_records)
             left = end - bridge.loop.time()
             if taken or max_records < 1 or left <= 0:
                 return taken
-            await bridge.until(self._something, left)
+            await bridge.until(self._has_poll_work, left)
 
     async def seek(self, topic: str, partition: int, to: Where) -> None:
         """Continue reading a partition at an offset, "earliest", "latest" or a datetime. Raises UnknownTopic if this
@@ -83,7 +83,7 @@ class AsyncConsumer(ConsumerCore, OnLoop):
         """
         place = await self._locate(topic, partition, timeout)
         with self._changed:
-            return self._at(place)
+            return self._next_offset(place)
 
     async def lag(self, topic: str, partition: int, timeout: float = 10.0) -> int:
         """Return the number of offsets between the position and the latest known high watermark. Raises the exceptions
@@ -91,7 +91,7 @@ class AsyncConsumer(ConsumerCore, OnLoop):
         """
         place = await self._locate(topic, partition, timeout)
         with self._changed:
-            return self._behind(place)
+            return self._lag(place)
 
     async def beginning_offsets(
         self, partitions: Sequence[tuple[str, int]], timeout: float = 30.0
@@ -154,17 +154,17 @@ class AsyncConsumer(ConsumerCore, OnLoop):
 
     # --- Rebalances ---
 
-    async def _tend(self) -> None:
+    async def _run_rebalance_callbacks(self) -> None:
         """Call the application's callbacks for all rebalances that have happened. This comes before the application
         gets more records.
         """
-        self._come()
+        self._note_poll()
         while (waiting := self._next_rebalance()) is not None:
             rebalance, callback = waiting
             try:
-                told = callback(rebalance.places) if callback is not None and rebalance.places else None
-                if told is not None:
-                    await told
+                awaitable = callback(rebalance.places) if callback is not None and rebalance.places else None
+                if awaitable is not None:
+                    await awaitable
             finally:
                 self._rebalanced(rebalance)
 
@@ -178,7 +178,7 @@ class AsyncConsumer(ConsumerCore, OnLoop):
         self._guard.check()
         if not await self._bridge.until(lambda: self._reads(place), KNOWN_WITHIN):
             raise self._not_read(place)
-        self._go(place, to)
+        self._move_position(place, to)
 
     async def _locate(self, topic: str, partition: int, timeout: float) -> TopicPartition:
         self._guard.check()

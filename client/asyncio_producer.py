@@ -23,7 +23,7 @@ from .internals.signatures import checked
 RUN = 256  # records that one task may send before other tasks get a turn
 
 
-class _Awaited(SendFuture, gc=False, eq=False, kw_only=True):
+class _AsyncDelivery(SendFuture, gc=False, eq=False, kw_only=True):
     """The outcome of one `send`, together with the asyncio future that the application awaits."""
 
     outcome: asyncio.Future[RecordMetadata]
@@ -69,7 +69,7 @@ class AsyncProducer(ProducerCore, OnLoop):
         if self._queued or not self._reserve(size):
             await self._await_room(size)
         outcome: asyncio.Future[RecordMetadata] = bridge.loop.create_future()
-        awaited = _Awaited(self._outcomes, -1 if odd is None else odd[1], size, outcome=outcome)
+        awaited = _AsyncDelivery(self._outcomes, -1 if odd is None else odd[1], size, outcome=outcome)
         rows = RecordColumns([raw_key], [raw_value], [awaited], [size], {} if odd is None else {0: odd})
         self._offer_all(topic, partition, rows, reserved=True)
         self._since += 1
@@ -156,13 +156,13 @@ class AsyncProducer(ProducerCore, OnLoop):
             self._queued -= 1
 
     def _bridged(self, bridge: Bridge) -> None:
-        self._outcomes.listener = lambda tokens: bridge.post(partial(self._settle, bridge, tokens))
+        self._outcomes.listener = lambda tokens: bridge.post(partial(self._resolve_futures, bridge, tokens))
 
-    def _settle(self, bridge: Bridge, tokens: Sequence[object]) -> None:
+    def _resolve_futures(self, bridge: Bridge, tokens: Sequence[object]) -> None:
         """Set the results of the asyncio futures. Runs on the event loop."""
         bridge.look()  # these records have left the buffer, so waiting tasks may find room
         for sent in tokens:
-            assert isinstance(sent, _Awaited)
+            assert isinstance(sent, _AsyncDelivery)
             outcome = sent.outcome
             if outcome.done():
                 continue  # the application cancelled it
@@ -183,7 +183,7 @@ class AsyncProducer(ProducerCore, OnLoop):
 
         return intercepted
 
-    def _last_words(self) -> None:
-        super()._last_words()
+    def _before_close(self) -> None:
+        super()._before_close()
         if self._bridge_made is not None:
             self._bridge_made.wake()

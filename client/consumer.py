@@ -34,12 +34,12 @@ class Consumer(ConsumerCore):
         """
         while not self._guard.closed:
             if self._group is not None:
-                self._tend()
+                self._run_rebalance_callbacks()
             record = self._next()
             if record is not None:
                 yield record
             elif not self._load():
-                self._await_something(1.0)
+                self._await_poll_work(1.0)
 
     def poll(self, timeout: float = 1.0, max_records: int = 500) -> list[ConsumerRecord]:
         """Return the next records, those of each partition in order. Returns an empty list if none arrives within
@@ -51,12 +51,12 @@ class Consumer(ConsumerCore):
         """
         end = time.monotonic() + timeout
         while True:
-            self._tend()
+            self._run_rebalance_callbacks()
             taken = self._take(max_records)
             left = end - time.monotonic()
             if taken or max_records < 1 or left <= 0:
                 return taken
-            self._await_something(left)
+            self._await_poll_work(left)
 
     def seek(self, topic: str, partition: int, to: Where) -> None:
         """Continue reading a partition at an offset, "earliest", "latest" or a datetime. Raises UnknownTopic if this
@@ -76,7 +76,7 @@ class Consumer(ConsumerCore):
         """
         place = self._locate(topic, partition, timeout)
         with self._changed:
-            return self._at(place)
+            return self._next_offset(place)
 
     def lag(self, topic: str, partition: int, timeout: float = 10.0) -> int:
         """Return the number of offsets between the position and the latest known high watermark. Raises the exceptions
@@ -84,7 +84,7 @@ class Consumer(ConsumerCore):
         """
         place = self._locate(topic, partition, timeout)
         with self._changed:
-            return self._behind(place)
+            return self._lag(place)
 
     def beginning_offsets(
         self, partitions: Sequence[tuple[str, int]], timeout: float = 30.0
@@ -142,11 +142,11 @@ class Consumer(ConsumerCore):
 
     # --- Rebalances ---
 
-    def _tend(self) -> None:
+    def _run_rebalance_callbacks(self) -> None:
         """Call the application's callbacks for all rebalances that have happened. This comes before the application
         gets more records.
         """
-        self._come()
+        self._note_poll()
         while (waiting := self._next_rebalance()) is not None:
             rebalance, callback = waiting
             try:
@@ -157,16 +157,16 @@ class Consumer(ConsumerCore):
 
     # --- Waiting ---
 
-    def _await_something(self, timeout: float) -> None:
+    def _await_poll_work(self, timeout: float) -> None:
         with self._changed:
-            self._changed.wait_for(self._something, timeout)
+            self._changed.wait_for(self._has_poll_work, timeout)
 
     def _seek(self, place: TopicPartition, to: Start) -> None:
         self._guard.check()
         with self._changed:
             if not self._changed.wait_for(lambda: self._reads(place), KNOWN_WITHIN):
                 raise self._not_read(place)
-        self._go(place, to)
+        self._move_position(place, to)
 
     def _locate(self, topic: str, partition: int, timeout: float) -> TopicPartition:
         self._guard.check()

@@ -185,7 +185,7 @@ class DeliveryCallbacks:
                 for token in cast(Sequence[SendFuture], tokens):
                     token.kept = None
             self._free(freed)
-        self._tell(tokens, calls)
+        self._run_callbacks(tokens, calls)
 
     def failed(self, tokens: Sequence[object], failure: Failure) -> None:
         calls: list[Callable[[], object]] = []
@@ -201,7 +201,7 @@ class DeliveryCallbacks:
                     calls += map(partial, token._callbacks, repeat(token))
                     token._callbacks = None
             self._free(sum(token.size for token in cast(Sequence[SendFuture], tokens)))
-        self._tell(tokens, calls)
+        self._run_callbacks(tokens, calls)
 
     def flushed(self, token: object) -> None:
         assert isinstance(token, Reply)
@@ -216,7 +216,7 @@ class DeliveryCallbacks:
             self._drained = []
         self.changed.notify_all()
 
-    def _tell(self, tokens: Sequence[object], calls: Sequence[Callable[[], object]]) -> None:
+    def _run_callbacks(self, tokens: Sequence[object], calls: Sequence[Callable[[], object]]) -> None:
         if calls:
             call_back(calls)
         if self.listener is not None:

@@ -22,7 +22,7 @@ from .internals.signatures import checked
 from .runtime import Runtime, endpoints
 
 
-class _Outlet:
+class _FactQueue:
     """Receives facts on the I/O thread, and passes them to the application."""
 
     def __init__(self, facts: SimpleQueue[Fact], wake: Callable[[Fact], None] | None) -> None:
@@ -60,7 +60,7 @@ class Observer(ClientCore):
             raise ValueError(f"measure_ms is 1 or more, not {measure_ms}")
         places = endpoints(bootstrap)
         self._facts: SimpleQueue[Fact] = SimpleQueue()
-        callbacks = _Outlet(self._facts, wake)
+        callbacks = _FactQueue(self._facts, wake)
         self._open(ForkGuard("observer"), runtime, callbacks.end, lambda: ObserverActor(places, callbacks, measure_ms))
 
     def facts(self, timeout: float = 0.0) -> list[Fact]:

@@ -61,7 +61,7 @@ class _Answer(NamedTuple):
     measure: ReplicaMeasure | None
 
 
-class _Outlet:
+class _TraceRecorder:
     """Notes the time of each event of a trace on the I/O thread."""
 
     def __init__(self) -> None:
@@ -113,7 +113,7 @@ class Tracer(ClientCore):
 
     def __init__(self, bootstrap: str | Sequence[str], *, runtime: Runtime | None = None) -> None:
         places = endpoints(bootstrap)
-        self._callbacks = _Outlet()
+        self._callbacks = _TraceRecorder()
         self._open(ForkGuard("tracer"), runtime, self._callbacks.end, lambda: TracerActor(places, self._callbacks))
 
     def trace(self, topic: str, partition: int = 0, size: int = 100, timeout: float = 10.0) -> RecordTrace:
@@ -125,7 +125,7 @@ class Tracer(ClientCore):
             return Trace(topic, partition, value, int(timeout * 1000))
 
         self._ask(begin, timeout, lambda _: None).wait()
-        return _way(topic, partition, len(value), self._callbacks)
+        return _record_trace(topic, partition, len(value), self._callbacks)
 
     def close(self) -> None:
         """Close the tracer. A second call does nothing."""
@@ -138,7 +138,7 @@ class Tracer(ClientCore):
         self.close()
 
 
-def _way(topic: str, partition: int, size: int, seen: _Outlet) -> RecordTrace:
+def _record_trace(topic: str, partition: int, size: int, seen: _TraceRecorder) -> RecordTrace:
     description, offset = seen.description, seen.offset
     assert description is not None, "a finished trace has the description of its partition"
 
@@ -149,12 +149,12 @@ def _way(topic: str, partition: int, size: int, seen: _Outlet) -> RecordTrace:
     sent = f"a producer sent it to {leader}, the leader in epoch {description.leader_epoch}"
     steps = [
         TraceStep(0.0, 0.0, "sent", 0, sent),
-        _at(
+        _trace_step(
             since(seen.acknowledged_at),
             "acknowledged",
             "the producer got the acknowledgement: every in-sync replica has it",
         ),
-        _at(since(seen.consumed_at), "consumed", f"a consumer that waited at {leader} has it"),
+        _trace_step(since(seen.consumed_at), "consumed", f"a consumer that waited at {leader} has it"),
     ]
     for broker, answers in seen.answers.items():
         for what, field, sentence in _stages(broker, description):
@@ -169,7 +169,7 @@ def _way(topic: str, partition: int, size: int, seen: _Outlet) -> RecordTrace:
     )  # fmt: skip
 
 
-def _at(moment: float, what: str, sentence: str) -> TraceStep:
+def _trace_step(moment: float, what: str, sentence: str) -> TraceStep:
     return TraceStep(moment, moment, what, 0, sentence)
 
 

@@ -132,7 +132,7 @@ class LeadersWanted(Timer, frozen=True):
     """Time to ask for the leaders of the topics that were just created or extended, all in one request."""
 
 
-class _Asked:
+class _PendingCommand:
     """An admin command that is not complete yet, and the state of its request."""
 
     __slots__ = (
@@ -173,8 +173,8 @@ class AdminActor(Actor):
         self._lookups = OffsetQueries(self._lookup, _LocalAnswers(callbacks), UNKNOWN_MS)
         self._deletions = DeletionRequests(self.leadership, self._lookup, _LocalAnswers(callbacks))
         self._groups = CoordinatorRequests(self.leadership, callbacks)
-        self._pending: dict[int, _Asked] = {}
-        self._granted_topics: list[int] = []  # the ids of requests for whose leaders the client has not asked yet
+        self._pending: dict[int, _PendingCommand] = {}
+        self._awaiting_leaders: list[int] = []  # the ids of requests for whose leaders the client has not asked yet
         self._next_id = 0
         self._newest_metadata_offset = -1  # the metadata offset of the newest answer
 
@@ -189,8 +189,8 @@ class AdminActor(Actor):
         match message:
             case AlterCluster() | DescribeCluster() | QueryBroker():
                 self._next_id += 1
-                self._pending[self._next_id] = _Asked(message, Millis(ctx.now + message.timeout_ms))
-                self._ask(self._next_id, ctx)
+                self._pending[self._next_id] = _PendingCommand(message, Millis(ctx.now + message.timeout_ms))
+                self._attempt(self._next_id, ctx)
             case RemoveRecords():
                 self._deletions.delete(message, ctx)
             case RecordsDeleted():
@@ -216,15 +216,15 @@ class AdminActor(Actor):
                 self._lookup.on_leadership_change(moved)
                 self._deletions.on_leadership_change(moved)
                 self._groups.on_leadership_change(moved, ctx)
-                self._look_for_leaders(ctx)
+                self._complete_topics_with_leaders(ctx)
                 if isinstance(message, Leadership):
-                    self._ask_those_who_wait(ctx)
+                    self._send_unsent(ctx)
             case PeerGone(node=node):
                 self.leadership.refresh(ctx)
-                self._ask_again(node, ctx)
+                self._retry_requests_to(node, ctx)
                 self._groups.on_peer_gone(node, ctx)
             case PeerBack(node=node):
-                self._ask_again(node, ctx)
+                self._retry_requests_to(node, ctx)
                 self._groups.on_peer_gone(node, ctx)
             case Close():
                 closed = Failure(Why.CLOSED, "the admin client was closed")
@@ -239,13 +239,13 @@ class AdminActor(Actor):
     def on_timer(self, timer: Timer, ctx: Context) -> None:
         subs = (self.leadership, self._deletions, self._groups)
         if isinstance(timer, LeadersWanted):
-            self._want_leaders(ctx)
+            self._request_leaders(ctx)
         elif (
             not any(sub.on_timer(timer, ctx) for sub in subs)
             and isinstance(timer, AdminDue)
             and timer.id in self._pending
         ):
-            self._ask(timer.id, ctx)
+            self._attempt(timer.id, ctx)
         self._on_offsets(self._lookup.poll(ctx), ctx)
 
     def _on_offsets(self, answers: list[OffsetLookupResult], ctx: Context) -> None:
@@ -256,210 +256,222 @@ class AdminActor(Actor):
 
     # --- Requests ---
 
-    def _ask(self, request_id: int, ctx: Context) -> None:
-        asked = self._pending[request_id]
-        if asked.unconfirmed is not None:  # no other node has answered
-            self._deliver(asked.unconfirmed, ctx)
+    def _attempt(self, request_id: int, ctx: Context) -> None:
+        pending = self._pending[request_id]
+        if pending.unconfirmed is not None:  # no other node has answered
+            self._deliver(pending.unconfirmed, ctx)
             return
-        if ctx.now >= asked.deadline:
-            self._fail(request_id, self._too_late(asked, ctx), ctx)
+        if ctx.now >= pending.deadline:
+            self._fail(request_id, self._timeout_failure(pending, ctx), ctx)
             return
-        if asked.changed_topic is not None:
+        if pending.changed_topic is not None:
             self.leadership.refresh(ctx)
-            self._again(request_id, AGAIN_MS, ctx)
+            self._retry_in(request_id, AGAIN_MS, ctx)
             return
-        command = asked.command
+        command = pending.command
         if isinstance(command, DescribeCluster | QueryBroker):
-            self._inquire(request_id, asked, command, ctx)
+            self._send_query(request_id, pending, command, ctx)
             return
-        to = asked.next_controller or self.leadership.any_controller(asked.attempt)
-        asked.next_controller = None
+        to = pending.next_controller or self.leadership.any_controller(pending.attempt)
+        pending.next_controller = None
         if to is None:
             self.leadership.refresh(ctx)
-            self._again(request_id, backoff_ms(asked.attempt, ctx), ctx)
+            self._retry_in(request_id, backoff_ms(pending.attempt, ctx), ctx)
             return
-        asked.attempt += 1
-        asked.sent = True
-        asked.awaited_node = to
+        pending.attempt += 1
+        pending.sent = True
+        pending.awaited_node = to
         request = command.request(request_id, ctx.incarnation)
-        asked.probing = request.since_level > ctx.levels.of(node_of(to))
-        ctx.send(to, Describe(request_id, []) if asked.probing else request)
-        self._again(request_id, ANSWER_MS, ctx)
+        pending.probing = request.since_level > ctx.levels.of(node_of(to))
+        ctx.send(to, Describe(request_id, []) if pending.probing else request)
+        self._retry_in(request_id, ANSWER_MS, ctx)
 
-    def _inquire(self, request_id: int, asked: _Asked, command: DescribeCluster | QueryBroker, ctx: Context) -> None:
+    def _send_query(
+        self, request_id: int, pending: _PendingCommand, command: DescribeCluster | QueryBroker, ctx: Context
+    ) -> None:
         broker = command.broker if isinstance(command, QueryBroker) else -1
         endpoint = self.leadership.brokers.get(broker)
         if broker != -1 and endpoint is None:
-            waited_ms = ctx.now - (asked.deadline - command.timeout_ms)
+            waited_ms = ctx.now - (pending.deadline - command.timeout_ms)
             if self.leadership.answered and (broker < 1 or waited_ms >= UNKNOWN_MS):  # it may just have registered
                 there_are = ", ".join(map(str, sorted(self.leadership.brokers)))
                 sentence = f"there is no broker {broker} in the cluster: there are {there_are}"
                 self._fail(request_id, Failure(Why.REFUSED, sentence), ctx)
                 return
             self.leadership.refresh(ctx)
-            self._again(request_id, backoff_ms(asked.attempt, ctx), ctx)
+            self._retry_in(request_id, backoff_ms(pending.attempt, ctx), ctx)
             return
-        asked.sent = True
-        asked.awaited_node = self.leadership.any_broker() if endpoint is None else address(endpoint, "broker")
-        ctx.send(asked.awaited_node, _request_for(command, request_id))
+        pending.sent = True
+        pending.awaited_node = self.leadership.any_broker() if endpoint is None else address(endpoint, "broker")
+        ctx.send(pending.awaited_node, _request_for(command, request_id))
         # Brokers answer these requests at once, so a broker that is silent for this time has probably failed.
-        self._again(request_id, backoff_ms(asked.attempt + 3, ctx), ctx)
-        asked.attempt += 1
+        self._retry_in(request_id, backoff_ms(pending.attempt + 3, ctx), ctx)
+        pending.attempt += 1
 
-    def _ask_again(self, node: str, ctx: Context) -> None:
+    def _retry_requests_to(self, node: str, ctx: Context) -> None:
         """This node will not answer any more. Ask again soon, after another node has taken over."""
-        for request_id, asked in self._pending.items():
-            if asked.changed_topic is None and asked.awaited_node is not None and node_of(asked.awaited_node) == node:
-                asked.awaited_node = None
-                self._again(request_id, AGAIN_MS, ctx)
+        for request_id, pending in self._pending.items():
+            if (
+                pending.changed_topic is None
+                and pending.awaited_node is not None
+                and node_of(pending.awaited_node) == node
+            ):
+                pending.awaited_node = None
+                self._retry_in(request_id, AGAIN_MS, ctx)
 
-    def _again(self, request_id: int, delay_ms: int, ctx: Context) -> None:
+    def _retry_in(self, request_id: int, delay_ms: int, ctx: Context) -> None:
         left = max(0, self._pending[request_id].deadline - ctx.now)
         ctx.set_timer(AdminDue(request_id), min(delay_ms, left))
 
-    def _ask_those_who_wait(self, ctx: Context) -> None:
+    def _send_unsent(self, ctx: Context) -> None:
         """Send the commands that waited for the first digest: it names the controllers."""
         for request_id in [*self._pending]:
             if not self._pending[request_id].sent:
-                self._ask(request_id, ctx)
+                self._attempt(request_id, ctx)
 
     # --- Answers ---
 
     def _on_answer(self, sender: Address, answer: _Answer, ctx: Context) -> None:
-        asked = self._pending.get(answer.id)
-        if asked is None:
+        pending = self._pending.get(answer.id)
+        if pending is None:
             return
-        if not isinstance(asked.command, DescribeCluster | QueryBroker):
-            if asked.probing and sender == asked.awaited_node:
-                self._on_probed(sender, asked.command.request(answer.id, ctx.incarnation), ctx)
+        if not isinstance(pending.command, DescribeCluster | QueryBroker):
+            if pending.probing and sender == pending.awaited_node:
+                self._on_probed(sender, pending.command.request(answer.id, ctx.incarnation), ctx)
             return
-        if isinstance(answer, Described) and asked.unconfirmed is None:
-            asked.majority_lost_at = answer.majority_lost_at
-        if asked.unconfirmed is not None:
-            if sender == asked.awaited_node or (asked.majority_lost_at >= 0 and _has_majority(answer)):
-                self._deliver(max(answer, asked.unconfirmed, key=attrgetter("offset")), ctx)
+        if isinstance(answer, Described) and pending.unconfirmed is None:
+            pending.majority_lost_at = answer.majority_lost_at
+        if pending.unconfirmed is not None:
+            if sender == pending.awaited_node or (pending.majority_lost_at >= 0 and _has_majority(answer)):
+                self._deliver(max(answer, pending.unconfirmed, key=attrgetter("offset")), ctx)
         elif isinstance(answer, Described | MetadataAnswer) and answer.offset < max(
             self.leadership.offset, self._newest_metadata_offset
         ):
             # This broker's metadata is older than what this client has already seen.
-            self._again(answer.id, AGAIN_MS, ctx)
+            self._retry_in(answer.id, AGAIN_MS, ctx)
         elif answer.error is not ErrorCode.NONE:
             return
         elif isinstance(answer, Described) and answer.majority_lost_at >= 0:
-            asked.unconfirmed, asked.awaited_node = answer, None
+            pending.unconfirmed, pending.awaited_node = answer, None
             for broker in answer.brokers:
-                ctx.send(address(broker.endpoint, "broker"), _request_for(asked.command, answer.id))
-            self._again(answer.id, CONFIRM_MS, ctx)
-        elif not _lacks_topic(asked.command, answer):
+                ctx.send(address(broker.endpoint, "broker"), _request_for(pending.command, answer.id))
+            self._retry_in(answer.id, CONFIRM_MS, ctx)
+        elif not _lacks_topic(pending.command, answer):
             self._deliver(answer, ctx)
         elif (controller := self.leadership.any_controller(0)) is not None:
-            asked.unconfirmed, asked.awaited_node = answer, controller
-            ctx.send(controller, _request_for(asked.command, answer.id))
-            self._again(answer.id, CONFIRM_MS, ctx)
+            pending.unconfirmed, pending.awaited_node = answer, controller
+            ctx.send(controller, _request_for(pending.command, answer.id))
+            self._retry_in(answer.id, CONFIRM_MS, ctx)
         else:
-            asked.sent = False  # ask again when the first digest has named the controllers
+            pending.sent = False  # ask again when the first digest has named the controllers
 
     def _on_probed(self, controller: Address, request: AdminRequest, ctx: Context) -> None:
         """The controller has shown its level: send it the request, or fail."""
         known = ctx.levels.of(node_of(controller))
         if known >= request.since_level:
             self._pending[request.id].next_controller = controller
-            self._ask(request.id, ctx)
+            self._attempt(request.id, ctx)
             return
         sentence = f"the controller at {node_of(controller)} runs a release that knows only the levels up to {known}"
         self._fail(request.id, Failure(Why.REFUSED, sentence, ErrorCode.UNSUPPORTED_VERSION), ctx)
 
     def _deliver(self, answer: _Answer, ctx: Context) -> None:
-        asked = self._pending[answer.id]
-        self._over(answer.id, ctx)
-        self._callbacks.answered(asked.command.token, answer)
+        pending = self._pending[answer.id]
+        self._remove_pending(answer.id, ctx)
+        self._callbacks.answered(pending.command.token, answer)
 
     def _on_done(self, sender: Address, message: AdminAnswer, ctx: Context) -> None:
-        asked = self._pending.get(message.id)
-        if asked is None or asked.changed_topic is not None or isinstance(asked.command, DescribeCluster | QueryBroker):
+        pending = self._pending.get(message.id)
+        if (
+            pending is None
+            or pending.changed_topic is not None
+            or isinstance(pending.command, DescribeCluster | QueryBroker)
+        ):
             return
         if message.error is ErrorCode.NONE:
             self._newest_metadata_offset = max(self._newest_metadata_offset, message.offset)
-            self._granted(message, asked, asked.command, ctx)
+            self._on_accepted(message, pending, pending.command, ctx)
         elif message.error.retriable and message.error not in _NO_SUCH_TOPIC:
-            if sender == asked.awaited_node:
-                asked.awaited_node = None
-                self._put_off(message, sender, asked, ctx)
+            if sender == pending.awaited_node:
+                pending.awaited_node = None
+                self._on_retriable_error(message, sender, pending, ctx)
         else:
-            sentence = message.reason or f"{asked.command.of}: {message.error.name}"
+            sentence = message.reason or f"{pending.command.of}: {message.error.name}"
             why = Why.UNKNOWN_TOPIC if message.error in _NO_SUCH_TOPIC else Why.REFUSED
             self._fail(message.id, Failure(why, sentence, message.error), ctx)
 
-    def _put_off(self, message: AdminAnswer, sender: Address, asked: _Asked, ctx: Context) -> None:
+    def _on_retriable_error(
+        self, message: AdminAnswer, sender: Address, pending: _PendingCommand, ctx: Context
+    ) -> None:
         """The controller could not do it now, or is not the active one: ask again."""
-        delay_ms = backoff_ms(asked.attempt, ctx)
+        delay_ms = backoff_ms(pending.attempt, ctx)
         if message.error is ErrorCode.NOT_CONTROLLER:
             endpoint = self.leadership.controllers.get(message.leader)
-            asked.next_controller = None if endpoint is None else address(endpoint, "controller")
+            pending.next_controller = None if endpoint is None else address(endpoint, "controller")
             self.leadership.refresh(ctx)
-            if asked.next_controller not in (None, sender):
+            if pending.next_controller not in (None, sender):
                 delay_ms = 0
-        self._again(message.id, delay_ms, ctx)
+        self._retry_in(message.id, delay_ms, ctx)
 
-    def _granted(
+    def _on_accepted(
         self,
         message: AdminAnswer,
-        asked: _Asked,
+        pending: _PendingCommand,
         command: AlterCluster,
         ctx: Context,
     ) -> None:
         if command.partitions > 0 and isinstance(message, AdminDone):
-            asked.changed_topic, asked.done = message.topic_id, message
-            self._again(message.id, AGAIN_MS, ctx)
-            if not self._granted_topics:
+            pending.changed_topic, pending.done = message.topic_id, message
+            self._retry_in(message.id, AGAIN_MS, ctx)
+            if not self._awaiting_leaders:
                 ctx.set_timer(LeadersWanted(), 0)
-            self._granted_topics.append(message.id)
+            self._awaiting_leaders.append(message.id)
             return
-        self._over(message.id, ctx)
+        self._remove_pending(message.id, ctx)
         self._callbacks.answered(command.token, message)
 
-    def _want_leaders(self, ctx: Context) -> None:
-        granted, self._granted_topics = self._granted_topics, []
+    def _request_leaders(self, ctx: Context) -> None:
+        granted, self._awaiting_leaders = self._awaiting_leaders, []
         commands = [self._pending[request_id].command for request_id in granted if request_id in self._pending]
         self.leadership.want_all([one.of for one in commands if isinstance(one, AlterCluster)], ctx)
-        self._look_for_leaders(ctx)
+        self._complete_topics_with_leaders(ctx)
 
-    def _look_for_leaders(self, ctx: Context) -> None:
-        for request_id, asked in [*self._pending.items()]:
-            command = asked.command
+    def _complete_topics_with_leaders(self, ctx: Context) -> None:
+        for request_id, pending in [*self._pending.items()]:
+            command = pending.command
             if (
-                asked.done is None
+                pending.done is None
                 or isinstance(command, DescribeCluster | QueryBroker)
                 or not self.leadership.has_all_leaders(command.of)
             ):
                 continue
             topic = self.leadership.topics[command.of]
-            if topic.id == asked.changed_topic and topic.partitions >= command.partitions:
-                self._over(request_id, ctx)
-                self._callbacks.answered(command.token, asked.done)
+            if topic.id == pending.changed_topic and topic.partitions >= command.partitions:
+                self._remove_pending(request_id, ctx)
+                self._callbacks.answered(command.token, pending.done)
 
     # --- Outcomes ---
 
-    def _over(self, request_id: int, ctx: Context) -> None:
-        asked = self._pending.pop(request_id)
+    def _remove_pending(self, request_id: int, ctx: Context) -> None:
+        pending = self._pending.pop(request_id)
         ctx.cancel_timer(AdminDue(request_id))
-        if asked.changed_topic is not None and not isinstance(asked.command, DescribeCluster | QueryBroker):
-            self.leadership.unwant(asked.command.of)
+        if pending.changed_topic is not None and not isinstance(pending.command, DescribeCluster | QueryBroker):
+            self.leadership.unwant(pending.command.of)
 
     def _fail(self, request_id: int, failure: Failure, ctx: Context) -> None:
         token = self._pending[request_id].command.token
-        self._over(request_id, ctx)
+        self._remove_pending(request_id, ctx)
         self._callbacks.failed(token, failure)
 
-    def _too_late(self, asked: _Asked, ctx: Context) -> Failure:
-        if asked.majority_lost_at >= 0:
-            return Failure(Why.TIMED_OUT, no_majority(f"for {max(0, ctx.wall - asked.majority_lost_at) // 1000} s"))
+    def _timeout_failure(self, pending: _PendingCommand, ctx: Context) -> Failure:
+        if pending.majority_lost_at >= 0:
+            return Failure(Why.TIMED_OUT, no_majority(f"for {max(0, ctx.wall - pending.majority_lost_at) // 1000} s"))
         if not self.leadership.answered:
             return self.leadership.unreachable()
-        command = asked.command
-        if isinstance(command, DescribeCluster | QueryBroker) or not asked.sent:
+        command = pending.command
+        if isinstance(command, DescribeCluster | QueryBroker) or not pending.sent:
             return Failure(Why.TIMED_OUT, "the cluster did not answer in time: try again")
-        if asked.changed_topic is not None:
+        if pending.changed_topic is not None:
             sentence = f"{command.of} was created, but not every partition has a leader yet: are enough brokers up?"
             return Failure(Why.TIMED_OUT, sentence)
         sentence = f"no controller answered in time, so {command.of} may have changed or not: check it first"

@@ -132,16 +132,16 @@ class ConsumerActor(Actor):
             case ChunksConsumed(size):
                 self._buffered -= size
             case Leadership() | LeadershipUpdate():
-                self._moved(self.leadership.on_message(message, ctx), ctx)
+                self._on_leaders_changed(self.leadership.on_message(message, ctx), ctx)
             case OffsetsFound():
                 self._on_answers(self._lookup.on_found(message, ctx), ctx)
             case Assign(assignments):
                 self.assign(assignments, ctx)
             case AssignTopics(topics, start):
                 self._topics = dict.fromkeys(topics, start)
-                self._keep([place for place in self._readers if place[0] in self._topics])
+                self._retain_partitions([place for place in self._readers if place[0] in self._topics])
                 for topic in topics:
-                    self._want(topic, ctx)
+                    self._track_topic(topic, ctx)
             case Seek(topic, partition, start, generation):
                 self._seek(topic, partition, start, generation, ctx)
             case PauseFetching(partitions) | ResumeFetching(partitions):
@@ -153,19 +153,19 @@ class ConsumerActor(Actor):
             case LookUp():
                 self._lookups.ask(message, ctx)
             case PeerGone(node=node):
-                self._lost_at(node)
+                self._on_node_lost(node)
                 self.leadership.refresh(ctx)
             case PeerBack(node=node):
-                self._lost_at(node)
+                self._on_node_lost(node)
             case Reborn():
-                self._lost_at(node_of(sender))
+                self._on_node_lost(node_of(sender))
             case Close():
                 self._closed = True
                 self._callbacks.closed()
                 return
             case _:
                 return
-        self._pump(ctx)
+        self._send_fetches(ctx)
 
     def on_timer(self, timer: Timer, ctx: Context) -> None:
         if self._closed or self.leadership.on_timer(timer, ctx):
@@ -180,10 +180,10 @@ class ConsumerActor(Actor):
                     self.leadership.refresh(ctx)
             case TopicDue(topic):
                 if topic not in self.leadership.topics:
-                    self._unknown(topic)
+                    self._on_unknown_topic(topic)
             case ConsumerWakeUp() | LookupDue():
                 pass
-        self._pump(ctx)
+        self._send_fetches(ctx)
 
     def describe(self) -> ConsumerDescription:
         positions = [
@@ -200,7 +200,7 @@ class ConsumerActor(Actor):
         """
         wanted = {(a.topic, a.partition): a for a in assignments}
         self._topics.clear()
-        self._keep(wanted)
+        self._retain_partitions(wanted)
         fresh = []
         for place, a in wanted.items():
             known = self._readers.get(place)
@@ -210,18 +210,18 @@ class ConsumerActor(Actor):
         topics = dict.fromkeys(reader.topic for reader in fresh)
         self.leadership.want_all(topics, ctx)
         for reader in fresh:
-            self._begin(reader, ctx)
+            self._find_start_offset(reader, ctx)
         for topic in topics:
-            self._want(topic, ctx)
+            self._track_topic(topic, ctx)
 
-    def _want(self, topic: str, ctx: Context) -> None:
+    def _track_topic(self, topic: str, ctx: Context) -> None:
         self.leadership.want(topic, ctx)
         if topic in self.leadership.topics:
-            self._resolve(ctx)
+            self._update_assignment(ctx)
         else:
             ctx.set_timer(TopicDue(topic), self.settings.topic_timeout_ms)
 
-    def _begin(self, reader: _Reader, ctx: Context) -> None:
+    def _find_start_offset(self, reader: _Reader, ctx: Context) -> None:
         """Find the offset at which to start reading a partition."""
         self._lookup.cancel(reader)
         offset, timestamp = reader.start
@@ -230,17 +230,17 @@ class ConsumerActor(Actor):
         reader.not_before = Millis(0)
         reader.attempt = reader.corrupt = 0
         if offset >= 0:
-            self._place(reader, offset)
+            self._set_position(reader, offset)
             return
         reader.position = None
         wanted = timestamp if timestamp >= 0 else offset
         self._lookup.ask([OffsetLookupRequest(reader, reader.topic, reader.index, wanted, None)], ctx)
 
-    def _place(self, reader: _Reader, offset: int) -> None:
+    def _set_position(self, reader: _Reader, offset: int) -> None:
         reader.position = offset
         self._callbacks.progressed(reader.topic, reader.index, reader.generation, offset, reader.hw)
 
-    def _keep(self, places: Collection[tuple[str, int]]) -> None:
+    def _retain_partitions(self, places: Collection[tuple[str, int]]) -> None:
         for place in [place for place in self._readers if place not in places]:
             self._lookup.cancel(self._readers.pop(place))
 
@@ -249,9 +249,9 @@ class ConsumerActor(Actor):
         if reader is None:
             return  # the partition was unassigned in the meantime
         reader.start, reader.generation = start, generation
-        self._begin(reader, ctx)
+        self._find_start_offset(reader, ctx)
 
-    def _resolve(self, ctx: Context) -> None:
+    def _update_assignment(self, ctx: Context) -> None:
         """Update the assignment after topics have become known or have got more partitions."""
         for topic, start in self._topics.items():
             name = self.leadership.topics.get(topic)
@@ -264,19 +264,19 @@ class ConsumerActor(Actor):
                     # subscription.
                     begin = Start(EARLIEST) if before else start
                     reader = self._readers[topic, index] = _Reader(topic, index, begin, 0)
-                    self._begin(reader, ctx)
+                    self._find_start_offset(reader, ctx)
         for reader in [*self._readers.values()]:
             name = self.leadership.topics.get(reader.topic)
             if reader.deleted and name is not None and reader.index < name.partitions:
                 reader.start = Start(EARLIEST)  # all records of the new topic are newer than the assignment
-                self._begin(reader, ctx)
+                self._find_start_offset(reader, ctx)
             if reader.partition is None and name is not None and not reader.failed:
                 if reader.index >= name.partitions:
-                    self._beyond(reader, name.partitions, ctx)
+                    self._on_missing_partition(reader, name.partitions, ctx)
                 else:
                     reader.partition = Partition(name.id, reader.index)
 
-    def _beyond(self, reader: _Reader, partitions: int, ctx: Context) -> None:
+    def _on_missing_partition(self, reader: _Reader, partitions: int, ctx: Context) -> None:
         """The topic has fewer partitions than the assignment expects, as far as this client knows."""
         sentence = f"{reader.topic} has {partitions} partitions, there is no partition {reader.index}"
         self._fail(reader, Failure(Why.UNKNOWN_TOPIC, sentence))
@@ -284,7 +284,7 @@ class ConsumerActor(Actor):
     def _await_new_topic(self, reader: _Reader) -> None:
         reader.deleted, reader.partition, reader.position, reader.hw = True, None, None, -1
 
-    def _unknown(self, topic: str) -> None:
+    def _on_unknown_topic(self, topic: str) -> None:
         if not self.leadership.answered_about(topic):
             failure = self.leadership.unreachable()
         else:
@@ -299,7 +299,7 @@ class ConsumerActor(Actor):
 
     # --- Requests ---
 
-    def _pump(self, ctx: Context) -> None:
+    def _send_fetches(self, ctx: Context) -> None:
         self._on_answers(self._lookup.poll(ctx), ctx)
         if self._buffered < self.settings.prefetch_bytes:
             self._ask(ctx)
@@ -339,14 +339,14 @@ class ConsumerActor(Actor):
         reader.not_before = Millis(ctx.now + backoff_ms(reader.attempt, ctx))
         reader.attempt += 1
 
-    def _lost_at(self, node: str) -> None:
+    def _on_node_lost(self, node: str) -> None:
         for request_id, (to, readers) in self._in_flight.items():
             if node_of(to) == node:
                 for reader in readers.values():
                     if reader.request_id == request_id:
                         reader.request_id = None
 
-    def _moved(self, partitions: list[Partition], ctx: Context) -> None:
+    def _on_leaders_changed(self, partitions: list[Partition], ctx: Context) -> None:
         """These partitions have new leaders: ignore the requests at the old leaders."""
         news = dict.fromkeys(partitions)
         for reader in self._readers.values():
@@ -360,7 +360,7 @@ class ConsumerActor(Actor):
             reader.not_before = Millis(0)
             reader.attempt = 0
         self._lookup.on_leadership_change(partitions)
-        self._resolve(ctx)
+        self._update_assignment(ctx)
 
     # --- Answers ---
 
@@ -377,7 +377,7 @@ class ConsumerActor(Actor):
                 continue  # the partition was assigned again in the meantime
             reader.request_id = None
             if answer.error is ErrorCode.NONE:
-                self._take(reader, answer, ctx)
+                self._on_partition_fetched(reader, answer, ctx)
             else:
                 self._refused(reader, answer, ctx)
         for reader in readers.values():
@@ -385,13 +385,13 @@ class ConsumerActor(Actor):
                 reader.request_id = None
                 self._retry_later(reader, ctx)
 
-    def _take(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
+    def _on_partition_fetched(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
         hw, reader.hw = reader.hw, max(reader.hw, answer.hw)
         assert reader.position is not None, "only a reader with a position fetches"
         if answer.records is None or not len(answer.records):
             reader.attempt = 0
             if reader.hw != hw:
-                self._place(reader, reader.position)
+                self._set_position(reader, reader.position)
             return
         try:
             chunk = self._check(reader, answer, reader.position)
@@ -410,7 +410,7 @@ class ConsumerActor(Actor):
         reader.attempt = reader.corrupt = 0
         self._readers[reader.topic, reader.index] = self._readers.pop((reader.topic, reader.index))
         if not chunk.batches:
-            self._place(reader, chunk.next)
+            self._set_position(reader, chunk.next)
             return
         self._buffered += chunk.size
         self._callbacks.fetched(chunk)
@@ -460,7 +460,7 @@ class ConsumerActor(Actor):
             self._fail(reader, Failure(Why.OUT_OF_RANGE, sentence, answer.error))
             return
         reader.start = Start(EARLIEST if self.settings.reset is OffsetReset.EARLIEST else LATEST)
-        self._begin(reader, ctx)
+        self._find_start_offset(reader, ctx)
 
     # --- Offsets ---
 
@@ -473,6 +473,6 @@ class ConsumerActor(Actor):
                 self._fail(reader, answer.failure or Failure(Why.REFUSED, "no offset"))
             elif answer.found.offset < 0:  # no record is that new: start at the end
                 reader.start = Start(LATEST)
-                self._begin(reader, ctx)
+                self._find_start_offset(reader, ctx)
             else:
-                self._place(reader, answer.found.offset)
+                self._set_position(reader, answer.found.offset)

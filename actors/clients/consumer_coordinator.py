@@ -116,13 +116,13 @@ class LeaveDue(Timer, frozen=True):
     """The time for the last commits before leaving is over."""
 
 
-class _Starts(NamedTuple):
+class _StartOffsetsToken(NamedTuple):
     """The token of a request for the committed offsets at which assigned partitions start."""
 
     partitions: tuple[Partition, ...]
 
 
-class _Wanted(NamedTuple):
+class _CommittedOffsetsToken(NamedTuple):
     """The token of an application's request for committed offsets."""
 
     token: object
@@ -204,15 +204,15 @@ class ConsumerCoordinator:
             partition = self._reported_partitions.get(place)
             if partition is None:
                 sentence = f"{place[0]}-{place[1]} is not assigned to this consumer: it cannot commit an offset there"
-                self._committed(command.token, Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH))
+                self._on_commit_result(command.token, Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH))
                 return
             offsets[partition] = position
         if offsets:
             self._commits.add(command.token, offsets, command.timeout_ms, ctx)
         else:
-            self._committed(command.token, None)
+            self._on_commit_result(command.token, None)
 
-    def _committed(self, token: object, failure: Failure | None) -> None:
+    def _on_commit_result(self, token: object, failure: Failure | None) -> None:
         if token is not None:
             self._callbacks.committed(token, failure)
 
@@ -233,7 +233,9 @@ class ConsumerCoordinator:
                 return
             asked[Partition(known.id, index)] = (topic, index)
         query = FetchOffsets(0, self._discovery.group, -1, [*asked])
-        self._coordinator_requests.ask(AskCoordinator(_Wanted(command.token, asked), query, command.timeout_ms), ctx)
+        self._coordinator_requests.ask(
+            AskCoordinator(_CommittedOffsetsToken(command.token, asked), query, command.timeout_ms), ctx
+        )
 
     def leave(self, timeout_ms: int, ctx: Context) -> None:
         """Leave the group after the outstanding commits. `has_left` is true when this is done."""
@@ -247,7 +249,7 @@ class ConsumerCoordinator:
         outstanding. The owner calls this after every message and timer.
         """
         while self._starts:
-            self._begin(*self._starts.popleft(), ctx)
+            self._start_reading(*self._starts.popleft(), ctx)
         if self._leaving is not None and not self._commits and not self._leave_sent:
             self._leave_sent = True
             self.member.leave(self._leaving, ctx)
@@ -323,7 +325,7 @@ class ConsumerCoordinator:
     def assigned(self, partitions: Sequence[Partition], ctx: Context) -> None:
         """The group has assigned these partitions: ask for their committed offsets."""
         self._assignments.update(dict.fromkeys(partitions))
-        self._ask_starts(partitions, ctx)
+        self._fetch_start_offsets(partitions, ctx)
 
     def session_renewed(self, lease_ms: int, ctx: Context) -> None:
         """The coordinator has confirmed the membership."""
@@ -331,14 +333,14 @@ class ConsumerCoordinator:
 
     def revoke(self, partitions: Sequence[Partition], ctx: Context) -> None:
         """Stop fetching these partitions, and ask the application to release them."""
-        self._drop(partitions, ctx)
+        self._stop_reading(partitions, ctx)
         for partition in partitions:
             self._reported_partitions[self._name(partition)] = partition
         self._callbacks.revoking([self._name(partition) for partition in partitions])
 
     def lost(self, partitions: Sequence[Partition], reason: str, ctx: Context) -> None:
         """The member has lost these partitions: drop them and their commits, and tell the application."""
-        self._drop(partitions, ctx)
+        self._stop_reading(partitions, ctx)
         places = [place for place, partition in self._reported_partitions.items() if partition in set(partitions)]
         for place in places:
             del self._reported_partitions[place]
@@ -358,27 +360,27 @@ class ConsumerCoordinator:
 
     # --- Start offsets ---
 
-    def _ask_starts(self, partitions: Sequence[Partition], ctx: Context) -> None:
+    def _fetch_start_offsets(self, partitions: Sequence[Partition], ctx: Context) -> None:
         query = FetchOffsets(0, self._discovery.group, -1, list(partitions))
-        self._coordinator_requests.ask(AskCoordinator(_Starts(tuple(partitions)), query), ctx)
+        self._coordinator_requests.ask(AskCoordinator(_StartOffsetsToken(tuple(partitions)), query), ctx)
 
     def answered(self, token: object, answer: Message) -> None:
         """The coordinator has answered a request of this object or of the application."""
         assert isinstance(answer, OffsetsFetched), "the only request to the coordinator is FetchOffsets"
-        if isinstance(token, _Starts):
+        if isinstance(token, _StartOffsetsToken):
             self._starts.append((token.partitions, answer))
-        elif isinstance(token, _Wanted):
+        elif isinstance(token, _CommittedOffsetsToken):
             found = {token.places[kept.partition]: (kept.offset, kept.metadata) for kept in answer.offsets}
             self._callbacks.offsets_committed(token.token, found)
 
     def failed(self, token: object, failure: Failure) -> None:
         """A request failed. This object repeats its own requests as long as the partitions are assigned."""
-        if isinstance(token, _Starts):
+        if isinstance(token, _StartOffsetsToken):
             self._starts.append((token.partitions, None))
-        elif isinstance(token, _Wanted):
+        elif isinstance(token, _CommittedOffsetsToken):
             self._callbacks.lookup_failed(token.token, failure)
 
-    def _begin(self, partitions: Sequence[Partition], answer: OffsetsFetched | None, ctx: Context) -> None:
+    def _start_reading(self, partitions: Sequence[Partition], answer: OffsetsFetched | None, ctx: Context) -> None:
         kept = [] if answer is None else [part for part in answer.offsets if part.error is ErrorCode.NONE]
         committed = {part.partition: part.offset for part in kept}
         unknown = [partition for partition in partitions if self._waits(partition) and partition not in committed]
@@ -397,12 +399,12 @@ class ConsumerCoordinator:
             self._callbacks.assigned(given)
             self._read([place for place in self._assignments.values() if place is not None], ctx)
         if unknown:
-            self._ask_starts(unknown, ctx)
+            self._fetch_start_offsets(unknown, ctx)
 
     def _waits(self, partition: Partition) -> bool:
         return partition in self._assignments and self._assignments[partition] is None
 
-    def _drop(self, partitions: Sequence[Partition], ctx: Context) -> None:
+    def _stop_reading(self, partitions: Sequence[Partition], ctx: Context) -> None:
         for partition in partitions:
             self._assignments.pop(partition, None)
         self._read([place for place in self._assignments.values() if place is not None], ctx)

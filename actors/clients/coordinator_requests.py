@@ -106,14 +106,14 @@ class CoordinatorRequests:
             pending = _PendingListing(command, ctx.now)
             self._leadership.want(GROUP_OFFSETS, ctx)
         self._pending[self._next_id] = pending
-        self._proceed(self._next_id, ctx)
+        self._attempt(self._next_id, ctx)
 
     def on_timer(self, timer: Timer, ctx: Context) -> bool:
         """Handle a timer; return False if it belongs to another object."""
         if not isinstance(timer, CoordinatorRequestDue):
             return False
         if timer.id in self._pending:
-            self._proceed(timer.id, ctx)
+            self._attempt(timer.id, ctx)
         return True
 
     def on_leadership_change(self, partitions: Sequence[Partition], ctx: Context) -> None:
@@ -124,10 +124,10 @@ class CoordinatorRequests:
             if isinstance(pending, _PendingRequest):
                 route = pending.discovery.route()
                 if pending.awaited_node is None or (route is not None and route.to != pending.awaited_node):
-                    self._proceed(number, ctx)
+                    self._attempt(number, ctx)
             elif coordinators or not pending.listings:
                 pending.listings.clear()
-                self._proceed(number, ctx)
+                self._attempt(number, ctx)
 
     def on_peer_gone(self, node: str, ctx: Context) -> None:
         """This node will not answer any more: ask again soon."""
@@ -139,7 +139,7 @@ class CoordinatorRequests:
             ):
                 pending.awaited_node = None
                 pending.outcome_unknown = True
-                self._again(number, backoff_ms(pending.attempt, ctx), ctx)
+                self._retry_in(number, backoff_ms(pending.attempt, ctx), ctx)
 
     def close(self, failure: Failure) -> None:
         """Fail all outstanding requests."""
@@ -157,7 +157,7 @@ class CoordinatorRequests:
                 and pending.discovery.on_found(message, ctx)
                 and pending.awaited_node is None
             ):
-                self._proceed(number, ctx)
+                self._attempt(number, ctx)
 
     def on_reply(self, reply: GroupReply, ctx: Context) -> None:
         """Handle the answer of a group coordinator."""
@@ -169,11 +169,11 @@ class CoordinatorRequests:
             pending.outcome_unknown = pending.outcome_unknown or reply.error is ErrorCode.REQUEST_TIMED_OUT
             if reply.error is not ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
                 pending.discovery.mark_unknown(ctx)
-            self._again(reply.id, backoff_ms(pending.attempt, ctx), ctx)
+            self._retry_in(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
         again = pending.outcome_unknown and isinstance(pending.command.request, DeleteGroup)
         if reply.error is ErrorCode.NONE or (again and reply.error is ErrorCode.GROUP_ID_NOT_FOUND):
-            self._over(reply.id, ctx)
+            self._remove_pending(reply.id, ctx)
             self._callbacks.answered(pending.command.token, reply)
         else:
             sentence = reply.reason or f"group {pending.command.request.group}: {reply.error.name}"
@@ -185,16 +185,16 @@ class CoordinatorRequests:
         if not isinstance(pending, _PendingListing):
             return
         if reply.error is not ErrorCode.NONE:
-            self._again(reply.id, backoff_ms(pending.attempt, ctx), ctx)
+            self._retry_in(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
         pending.listings[node_of(sender)] = reply.groups
-        if self._complete(pending):
-            self._over(reply.id, ctx)
+        if self._has_all_listings(pending):
+            self._remove_pending(reply.id, ctx)
             groups = [group for node in sorted(pending.listings) for group in pending.listings[node]]
             groups.sort(key=lambda group: group.group)
             self._callbacks.answered(pending.command.token, GroupsListed(reply.id, ErrorCode.NONE, groups))
 
-    def _complete(self, gathering: _PendingListing) -> bool:
+    def _has_all_listings(self, gathering: _PendingListing) -> bool:
         known = self._leadership.topics.get(GROUP_OFFSETS)
         if known is None:
             return gathering.listings.keys() >= {*self._leadership.brokers.values()}
@@ -203,30 +203,30 @@ class CoordinatorRequests:
 
     # --- Requests ---
 
-    def _proceed(self, number: int, ctx: Context) -> None:
+    def _attempt(self, number: int, ctx: Context) -> None:
         pending = self._pending[number]
         if ctx.now >= pending.deadline:
-            self._fail(number, self._too_late(pending), ctx)
+            self._fail(number, self._timeout_failure(pending), ctx)
         elif isinstance(pending, _PendingListing):
-            self._gather(number, pending, ctx)
+            self._request_listings(number, pending, ctx)
         else:
-            self._put(number, pending, ctx)
+            self._send_to_coordinator(number, pending, ctx)
 
-    def _put(self, number: int, pending: _PendingRequest, ctx: Context) -> None:
+    def _send_to_coordinator(self, number: int, pending: _PendingRequest, ctx: Context) -> None:
         route = pending.discovery.route()
         if route is None:
             if self._leadership.answered:
                 pending.discovery.mark_unknown(ctx)
-            self._again(number, backoff_ms(pending.attempt, ctx), ctx)
+            self._retry_in(number, backoff_ms(pending.attempt, ctx), ctx)
             return
         pending.attempt += 1
         pending.outcome_unknown = pending.outcome_unknown or pending.awaited_node is not None
         pending.awaited_node = route.to
         request = msgspec.structs.replace(pending.command.request, id=number, leader_epoch=route.epoch)
         ctx.send(route.to, request)
-        self._again(number, ANSWER_MS, ctx)
+        self._retry_in(number, ANSWER_MS, ctx)
 
-    def _gather(self, number: int, gathering: _PendingListing, ctx: Context) -> None:
+    def _request_listings(self, number: int, gathering: _PendingListing, ctx: Context) -> None:
         topic = internal_topic(GROUP_OFFSETS)
         assert topic is not None, "the name belongs to an internal topic"
         brokers = self._leadership.brokers
@@ -235,24 +235,24 @@ class CoordinatorRequests:
                 command = gathering.command
                 ctx.send(address(brokers[broker], topic.actor), ListGroups(number, command.states, command.kinds))
         gathering.attempt += 1
-        self._again(number, backoff_ms(gathering.attempt + 2, ctx), ctx)
+        self._retry_in(number, backoff_ms(gathering.attempt + 2, ctx), ctx)
 
-    def _again(self, number: int, delay_ms: int, ctx: Context) -> None:
+    def _retry_in(self, number: int, delay_ms: int, ctx: Context) -> None:
         left = max(0, self._pending[number].deadline - ctx.now)
         ctx.set_timer(CoordinatorRequestDue(number), min(delay_ms, left))
 
     # --- Outcomes ---
 
-    def _over(self, number: int, ctx: Context) -> None:
+    def _remove_pending(self, number: int, ctx: Context) -> None:
         del self._pending[number]
         ctx.cancel_timer(CoordinatorRequestDue(number))
 
     def _fail(self, number: int, failure: Failure, ctx: Context) -> None:
         token = self._pending[number].command.token
-        self._over(number, ctx)
+        self._remove_pending(number, ctx)
         self._callbacks.failed(token, failure)
 
-    def _too_late(self, pending: _PendingRequest | _PendingListing) -> Failure:
+    def _timeout_failure(self, pending: _PendingRequest | _PendingListing) -> Failure:
         if not self._leadership.answered:
             return self._leadership.unreachable()
         if isinstance(pending, _PendingListing):

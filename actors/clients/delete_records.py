@@ -43,7 +43,7 @@ class DeletionCallbacks(Protocol):
         ...
 
 
-class _Command:
+class _PendingDeletion:
     """A command to delete records that is not complete yet."""
 
     def __init__(self, command: RemoveRecords, now: Millis) -> None:
@@ -51,13 +51,13 @@ class _Command:
         self.deadline = Millis(now + command.timeout_ms)
         self.unknown_at = Millis(now + min(UNKNOWN_MS if may_appear(command.topic) else 0, command.timeout_ms))
         self.starts: dict[int, int] = {}
-        self.left: dict[_Wanted, None] = {}  # the partitions without an answer
+        self.left: dict[_PartitionDeletion, None] = {}  # the partitions without an answer
 
 
-class _Wanted:
+class _PartitionDeletion:
     """One partition whose records are to be deleted."""
 
-    def __init__(self, owner: _Command, index: int, offset: int) -> None:
+    def __init__(self, owner: _PendingDeletion, index: int, offset: int) -> None:
         self.owner = owner
         self.index = index
         self.offset = offset  # LATEST: the end offset is not known yet
@@ -82,8 +82,8 @@ class DeletionRequests:
         self._leadership = leadership
         self._callbacks = callbacks
         self._lookup = lookup  # shared with other users; its owner calls `poll` after every input
-        self._commands: dict[_Command, None] = {}
-        self._in_flight: dict[int, dict[Partition, _Wanted]] = {}
+        self._commands: dict[_PendingDeletion, None] = {}
+        self._in_flight: dict[int, dict[Partition, _PartitionDeletion]] = {}
         self._due_at = Millis(0)  # no partition and no command is due before this time
         self._next_id = 0
 
@@ -97,8 +97,10 @@ class DeletionRequests:
         if not command.offsets:
             self._callbacks.deleted(command.token, {})
             return
-        owner = _Command(command, ctx.now)
-        owner.left = {_Wanted(owner, index, offset): None for index, offset in sorted(command.offsets.items())}
+        owner = _PendingDeletion(command, ctx.now)
+        owner.left = {
+            _PartitionDeletion(owner, index, offset): None for index, offset in sorted(command.offsets.items())
+        }
         self._commands[owner] = None
         self._due_at = Millis(0)
         ends = [wanted for wanted in owner.left if wanted.offset == LATEST]
@@ -143,10 +145,10 @@ class DeletionRequests:
         if ctx.now < self._due_at:
             return
         for owner in [*self._commands]:
-            failure = self._hopeless(owner, ctx)
+            failure = self._final_failure(owner, ctx)
             if failure is not None:
                 self._fail(owner, failure)
-        requests: dict[tuple[Address, int], list[tuple[_Wanted, DeletePartition]]] = {}
+        requests: dict[tuple[Address, int], list[tuple[_PartitionDeletion, DeletePartition]]] = {}
         before: Counter[Partition] = Counter()
         times: list[Millis] = []
         for owner in self._commands:
@@ -165,14 +167,14 @@ class DeletionRequests:
             self._in_flight[self._next_id] = {asked.partition: wanted for wanted, asked in asked_of}
             ctx.send(to, DeleteRecords(self._next_id, ANSWER_MS, [asked for _, asked in asked_of]))
         if times:
-            self._wake(min(times), ctx)
+            self._set_timer(min(times), ctx)
 
     def _ask_leader(
         self,
-        wanted: _Wanted,
+        wanted: _PartitionDeletion,
         partition: Partition,
         before: Counter[Partition],
-        requests: dict[tuple[Address, int], list[tuple[_Wanted, DeletePartition]]],
+        requests: dict[tuple[Address, int], list[tuple[_PartitionDeletion, DeletePartition]]],
         ctx: Context,
     ) -> None:
         """Add a partition to a request to its leader. If it has no leader, ask the cluster who leads."""
@@ -187,7 +189,7 @@ class DeletionRequests:
         requests.setdefault((route.to, before[partition]), []).append((wanted, asked))
         before[partition] += 1
 
-    def _wake(self, at: Millis, ctx: Context) -> None:
+    def _set_timer(self, at: Millis, ctx: Context) -> None:
         self._due_at = at
         ctx.set_timer(DeletionDue(), max(1, at - ctx.now))
 
@@ -196,7 +198,7 @@ class DeletionRequests:
     def drain(self, answer: OffsetLookupResult) -> None:
         """Handle the end offset of a partition. `poll` then sends the request to delete the records below it."""
         wanted = answer.query.owner
-        assert isinstance(wanted, _Wanted), "only a deletion looks up offsets here"
+        assert isinstance(wanted, _PartitionDeletion), "only a deletion looks up offsets here"
         if answer.found is not None:
             wanted.offset = answer.found.offset
             self._due_at = Millis(0)
@@ -209,11 +211,11 @@ class DeletionRequests:
         for answer in message.partitions:
             wanted = flight.pop(answer.partition, None)
             if wanted is not None and wanted.partition == answer.partition and wanted in wanted.owner.left:
-                self._take(wanted, answer, ctx)
+                self._on_partition_answer(wanted, answer, ctx)
         if not flight:
             self._in_flight.pop(message.id, None)
 
-    def _take(self, wanted: _Wanted, answer: DeletedPartition, ctx: Context) -> None:
+    def _on_partition_answer(self, wanted: _PartitionDeletion, answer: DeletedPartition, ctx: Context) -> None:
         owner, command = wanted.owner, wanted.owner.command
         if answer.error is ErrorCode.NONE:
             owner.starts[wanted.index] = answer.log_start
@@ -229,12 +231,12 @@ class DeletionRequests:
             elif answer.error not in (ErrorCode.OFFSET_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT):
                 self._leadership.refresh(ctx)
             if wanted.next_at < self._due_at:
-                self._wake(wanted.next_at, ctx)
+                self._set_timer(wanted.next_at, ctx)
         else:
             sentence = answer.reason or f"{command.topic}-{wanted.index}: {answer.error.name}"
             self._fail(owner, Failure(Why.REFUSED, sentence, answer.error))
 
-    def _hopeless(self, owner: _Command, ctx: Context) -> Failure | None:
+    def _final_failure(self, owner: _PendingDeletion, ctx: Context) -> Failure | None:
         """Return the failure of a command that can no longer succeed, otherwise None."""
         command = owner.command
         name = self._leadership.topics.get(command.topic)
@@ -253,7 +255,7 @@ class DeletionRequests:
         sentence = f"the records of {command.topic} were not deleted everywhere in time (partitions {left}): try again"
         return Failure(Why.UNKNOWN_OUTCOME, sentence)
 
-    def _fail(self, owner: _Command, failure: Failure) -> None:
+    def _fail(self, owner: _PendingDeletion, failure: Failure) -> None:
         for wanted in owner.left:
             self._lookup.cancel(wanted)
         owner.left.clear()

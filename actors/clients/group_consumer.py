@@ -52,7 +52,7 @@ class GroupConsumerActor(ConsumerActor):
             case Subscribe():
                 reading.subscribe(message, ctx)
                 for topic in message.topics:
-                    self._want(topic, ctx)  # reports a missing topic, and reads the topic when it exists
+                    self._track_topic(topic, ctx)  # reports a missing topic, and reads the topic when it exists
             case Polled():
                 reading.polled(ctx)
             case Release():
@@ -87,11 +87,11 @@ class GroupConsumerActor(ConsumerActor):
         self.coordinator.on_seek(topic, index, start, generation)
         super()._seek(topic, index, start, generation, ctx)
 
-    def _moved(self, partitions: list[Partition], ctx: Context) -> None:
-        super()._moved(partitions, ctx)
+    def _on_leaders_changed(self, partitions: list[Partition], ctx: Context) -> None:
+        super()._on_leaders_changed(partitions, ctx)
         self.coordinator.on_leadership_change(partitions, ctx)
 
-    def _beyond(self, reader: _Reader, partitions: int, ctx: Context) -> None:
+    def _on_missing_partition(self, reader: _Reader, partitions: int, ctx: Context) -> None:
         """The coordinator already knows the added partition, and this client does not yet: fetch newer metadata."""
         self.leadership.refresh(ctx)
 
@@ -103,4 +103,4 @@ class GroupConsumerActor(ConsumerActor):
         if self._close is not None and self.coordinator.has_left:
             super().on_message(sender, self._close, ctx)
         else:
-            self._pump(ctx)
+            self._send_fetches(ctx)

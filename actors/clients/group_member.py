@@ -243,7 +243,7 @@ class GroupMember:
 
     def _heartbeat(self, ctx: Context) -> None:
         if self._leaving_until is not None and ctx.now >= self._leaving_until:
-            self._gone(ctx)
+            self._finish_leaving(ctx)
             return
         route = self.link.route()
         if route is None:
@@ -309,21 +309,21 @@ class GroupMember:
         if answer.error in _LATER:
             self._try_later(answer.error, ctx)
         elif self._leaving_until is not None:
-            self._gone(ctx)
+            self._finish_leaving(ctx)
         elif answer.error is ErrorCode.NONE:
             self._answered_heartbeat_id = self._heartbeat_id
             self._attempt = 0
             self._unreleased = None
-            self._take(answer, ctx)
+            self._on_heartbeat_answer(answer, ctx)
         elif answer.error in {ErrorCode.FENCED_MEMBER_EPOCH, ErrorCode.UNKNOWN_MEMBER_ID}:
-            self._expelled(answer, ctx)
+            self._rejoin_after_removal(answer, ctx)
         elif answer.error is ErrorCode.UNRELEASED_INSTANCE_ID and self._may_wait(ctx):
             self._heartbeat_in(backoff_ms(self._attempt, ctx), ctx)
             self._attempt += 1
         else:
             self._is_member = False
             ctx.cancel_timer(HeartbeatDue())
-            self._lose(answer.reason, ctx)
+            self._lose_partitions(answer.reason, ctx)
             sentence = answer.reason or f"group {self.link.group} refused this member: {answer.error.name}"
             self._callbacks.refused(Failure(Why.REFUSED, sentence, answer.error), ctx)
 
@@ -341,7 +341,7 @@ class GroupMember:
             self._unreleased = (term, ctx.now)
         return ctx.now - self._unreleased[1] < UNRELEASED_MS
 
-    def _take(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
+    def _on_heartbeat_answer(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
         news = answer.member_epoch != self.epoch or answer.assigned is not None or answer.task is not None
         self._has_changes, self._plan = False, None  # the coordinator has confirmed both
         if (
@@ -373,15 +373,15 @@ class GroupMember:
             self._releasing.update(dict.fromkeys(spare))
             self._callbacks.revoke(spare, ctx)
 
-    def _expelled(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
+    def _rejoin_after_removal(self, answer: GroupHeartbeatDone, ctx: Context) -> None:
         """The coordinator has removed this member: join again under the same member id."""
         self.epoch = JOINING
         self._has_changes = True
         self._plan = None
-        self._lose(answer.reason or answer.error.name, ctx)
+        self._lose_partitions(answer.reason or answer.error.name, ctx)
         self._heartbeat(ctx)
 
-    def _lose(self, reason: str, ctx: Context) -> None:
+    def _lose_partitions(self, reason: str, ctx: Context) -> None:
         owned = [*self.owned]
         self.owned.clear()
         self._target.clear()
@@ -390,7 +390,7 @@ class GroupMember:
         if owned:
             self._callbacks.lost(owned, reason, ctx)
 
-    def _gone(self, ctx: Context) -> None:
+    def _finish_leaving(self, ctx: Context) -> None:
         self._is_member = False
         self._heartbeat_in_flight = False
         self._leaving_until = None

@@ -159,7 +159,7 @@ class LeadershipCache:
     def refresh(self, ctx: Context, within_ms: int = JITTER_MS) -> None:
         """The cached metadata has proved outdated: ask soon, unless a request is already outstanding."""
         if self._request is None and not self._timer_set:
-            self._ask_in(ctx.random.randint(0, within_ms), ctx)
+            self._refresh_in(ctx.random.randint(0, within_ms), ctx)
 
     def route(self, partition: Partition) -> Route | None:
         """Return the address of the leader; None if there is no leader or its endpoint is not known."""
@@ -193,7 +193,7 @@ class LeadershipCache:
 
     def hint(self, partition: Partition, leader: int, epoch: int) -> bool:
         """Take the leader that an answer has named. Return False if its epoch is not higher than the known one."""
-        return self._lead(PartitionLeader(partition, leader, epoch))
+        return self._update_leader(PartitionLeader(partition, leader, epoch))
 
     def on_message(self, message: Leadership | LeadershipUpdate, ctx: Context) -> list[Partition]:
         """Take a digest or a broadcast. Return the partitions that have a new leader or epoch, or were deleted."""
@@ -229,15 +229,15 @@ class LeadershipCache:
         self._request = FetchLeadership(self._next_id, topics)
         ctx.send(self.any_broker(), self._request)
         # If this broker does not answer, the timer asks the next one. A late answer still counts.
-        self._ask_in(backoff_ms(self._attempt, ctx, most=UNANSWERED_MAX_MS), ctx)
+        self._refresh_in(backoff_ms(self._attempt, ctx, most=UNANSWERED_MAX_MS), ctx)
         self._attempt += 1
 
-    def _ask_in(self, delay_ms: int, ctx: Context) -> None:
+    def _refresh_in(self, delay_ms: int, ctx: Context) -> None:
         self._timer_set = True
         ctx.set_timer(FetchDue(), delay_ms)
 
     def _on_digest(self, digest: Leadership, ctx: Context) -> list[Partition]:
-        if digest.error is not ErrorCode.NONE or self._foreign(digest.cluster_id):
+        if digest.error is not ErrorCode.NONE or self._is_other_cluster(digest.cluster_id):
             return []
         self.answered = True
         self._last_answer_stale = digest.stale
@@ -264,7 +264,7 @@ class LeadershipCache:
             self._attempt = 0
             ctx.cancel_timer(FetchDue())
         else:
-            self._ask_in(backoff_ms(self._attempt, ctx), ctx)
+            self._refresh_in(backoff_ms(self._attempt, ctx), ctx)
         ctx.set_timer(Silence(), self._silence_ms + ctx.random.randint(0, JITTER_MS))
         return moved
 
@@ -283,13 +283,13 @@ class LeadershipCache:
     # --- Broadcasts ---
 
     def _on_update(self, update: LeadershipUpdate, ctx: Context) -> list[Partition]:
-        if self._foreign(update.cluster_id) or update.controller_epoch < self.controller_epoch:
+        if self._is_other_cluster(update.cluster_id) or update.controller_epoch < self.controller_epoch:
             return []
         if not self.answered:
             return []  # the first digest gives the offset at which the client starts to follow broadcasts
         # The cluster is active again, so a broker may answer now.
         if self._silence_ms > SILENCE_MS and self._request is not None:
-            self._ask_in(ctx.random.randint(0, JITTER_MS), ctx)
+            self._refresh_in(ctx.random.randint(0, JITTER_MS), ctx)
         self._silence_ms = SILENCE_MS
         ctx.set_timer(Silence(), SILENCE_MS + ctx.random.randint(0, JITTER_MS))
         other = self.controller_epoch not in (-1, update.controller_epoch)
@@ -310,7 +310,7 @@ class LeadershipCache:
 
     # --- Cached metadata ---
 
-    def _foreign(self, cluster_id: str) -> bool:
+    def _is_other_cluster(self, cluster_id: str) -> bool:
         self.cluster_id = self.cluster_id or cluster_id
         return cluster_id != self.cluster_id
 
@@ -335,10 +335,10 @@ class LeadershipCache:
             elif known is not None and known.partitions > topic.partitions:
                 continue  # partitions are added, never removed
             self.topics[topic.name] = topic
-        moved += [leader.partition for leader in leaders if self._lead(leader)]
+        moved += [leader.partition for leader in leaders if self._update_leader(leader)]
         return moved
 
-    def _lead(self, news: PartitionLeader) -> bool:
+    def _update_leader(self, news: PartitionLeader) -> bool:
         known = self.leaders.get(news.partition, NOBODY)
         if news.leader_epoch <= known.epoch or news.partition.topic in self._deleted_topics:
             return False

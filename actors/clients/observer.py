@@ -188,7 +188,7 @@ class ObserverActor(Actor):
             case DescribeTimer():
                 self._describe_timer_set = False
                 self._describe_wanted = self._describe_wanted or self._describe_id != -1
-                self._look(ctx)
+                self._describe_if_due(ctx)
             case _:
                 pass
 
@@ -211,7 +211,7 @@ class ObserverActor(Actor):
         for endpoint in sorted({*known.brokers.values(), *known.controllers.values()} - self._nodes.keys()):
             self._nodes[endpoint] = _Node()
             self._ask_for_events(endpoint, self._nodes[endpoint], ctx)
-        self._hear_of(known.offset, ctx)
+        self._note_metadata_offset(known.offset, ctx)
 
     def _on_gone(self, endpoint: str, ctx: Context) -> None:
         node = self._nodes.get(endpoint)
@@ -225,7 +225,7 @@ class ObserverActor(Actor):
         if self._describe_id != -1 and self._describe_endpoint == endpoint:
             self._describe_id = -1
             self._describe_wanted = True
-            self._look_again_in(0, ctx)
+            self._describe_again_in(0, ctx)
 
     # --- Events ---
 
@@ -253,7 +253,7 @@ class ObserverActor(Actor):
             self._callbacks.fact(EventsReported(ctx.now, endpoint, lines, missed))
             self._describe_wanted = True
         self._ask_for_events(endpoint, node, ctx)
-        self._look(ctx)
+        self._describe_if_due(ctx)
 
     # --- Replica metrics ---
 
@@ -275,15 +275,15 @@ class ObserverActor(Actor):
         node.measure_asked = None
         node.measure_incarnation, node.moment = answer.life, answer.moment
         self._callbacks.fact(MetricsReported(ctx.now, endpoint, answer))
-        self._hear_of(answer.metadata_offset, ctx)
+        self._note_metadata_offset(answer.metadata_offset, ctx)
 
     # --- Description of the cluster ---
 
-    def _hear_of(self, offset: int, ctx: Context) -> None:
+    def _note_metadata_offset(self, offset: int, ctx: Context) -> None:
         self._target = max(self._target, offset)
-        self._look(ctx)
+        self._describe_if_due(ctx)
 
-    def _look(self, ctx: Context) -> None:
+    def _describe_if_due(self, ctx: Context) -> None:
         """Ask for a description if there is newer metadata and the pause after the last one is over."""
         if self._describe_timer_set or not (self._describe_wanted or self._offset < self._target):
             return
@@ -294,9 +294,9 @@ class ObserverActor(Actor):
         to = address(ctx.random.choice(living), "broker") if living else self.leadership.any_broker()
         self._describe_endpoint = node_of(to)
         ctx.send(to, Describe(self._describe_id))
-        self._look_again_in(LOOK_PATIENCE_MS, ctx)
+        self._describe_again_in(LOOK_PATIENCE_MS, ctx)
 
-    def _look_again_in(self, delay_ms: int, ctx: Context) -> None:
+    def _describe_again_in(self, delay_ms: int, ctx: Context) -> None:
         self._describe_timer_set = True
         ctx.set_timer(DescribeTimer(), delay_ms)
 
@@ -304,7 +304,7 @@ class ObserverActor(Actor):
         if description.id != self._describe_id:
             return
         self._describe_id = -1
-        self._look_again_in(LOOK_MS, ctx)
+        self._describe_again_in(LOOK_MS, ctx)
         if description.error is ErrorCode.NONE and description.offset > self._offset:
             self._offset = description.offset
             self._callbacks.fact(ClusterDescribed(ctx.now, description))

@@ -83,7 +83,7 @@ class OffsetCommitQueue:
     def drop(self, failure: Failure) -> None:
         """Fail all commits: the member has lost its partitions or is closing."""
         for commit in self._waiting:
-            self._tell(commit, failure)
+            self._report_result(commit, failure)
         self._waiting.clear()
 
     def on_leadership_change(self, ctx: Context) -> None:
@@ -97,7 +97,9 @@ class OffsetCommitQueue:
     def poll(self, ctx: Context) -> None:
         """Send the first commit if it is due, and fail commits whose deadline has passed."""
         while self._waiting and ctx.now >= self._waiting[0].deadline:
-            self._settle(Failure(Why.UNKNOWN_OUTCOME, "the coordinator did not answer the commit in time"), ctx)
+            self._complete_commit(
+                Failure(Why.UNKNOWN_OUTCOME, "the coordinator did not answer the commit in time"), ctx
+            )
         if not self._waiting:
             ctx.cancel_timer(CommitDue())
             return
@@ -109,7 +111,7 @@ class OffsetCommitQueue:
         sent = self._member.commit(self._last_id, offsets, ctx)
         commit.number = self._last_id if sent else 0
         commit.attempt += 1
-        self._wait(ANSWER_MS if sent else backoff_ms(commit.attempt, ctx), ctx)
+        self._retry_in(ANSWER_MS if sent else backoff_ms(commit.attempt, ctx), ctx)
 
     def on_answer(self, answer: OffsetsCommitted, ctx: Context) -> None:
         """Handle the coordinator's answer to a commit."""
@@ -117,19 +119,19 @@ class OffsetCommitQueue:
             return
         commit = self._waiting[0]
         if answer.error is ErrorCode.NONE:
-            self._settle(self._partial(answer), ctx)
+            self._complete_commit(self._partition_failure(answer), ctx)
         elif answer.error.retriable or answer.error is ErrorCode.STALE_MEMBER_EPOCH:
             if answer.error not in {ErrorCode.STALE_MEMBER_EPOCH, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}:
                 self._discovery.mark_unknown(ctx)
             commit.number = 0
-            self._wait(backoff_ms(commit.attempt, ctx), ctx)
+            self._retry_in(backoff_ms(commit.attempt, ctx), ctx)
             return
         else:
             sentence = answer.reason or f"the commit was refused: {answer.error.name}"
-            self._settle(Failure(Why.REFUSED, sentence, answer.error), ctx)
+            self._complete_commit(Failure(Why.REFUSED, sentence, answer.error), ctx)
         self.poll(ctx)
 
-    def _partial(self, answer: OffsetsCommitted) -> Failure | None:
+    def _partition_failure(self, answer: OffsetsCommitted) -> Failure | None:
         for part in answer.partitions:
             if part.error is not ErrorCode.NONE:
                 topic, index = self._name(part.partition)
@@ -137,17 +139,17 @@ class OffsetCommitQueue:
                 return Failure(Why.REFUSED, sentence, part.error)
         return None
 
-    def _wait(self, delay_ms: int, ctx: Context) -> None:
+    def _retry_in(self, delay_ms: int, ctx: Context) -> None:
         left = max(0, self._waiting[0].deadline - ctx.now)
         self._retry_at = Millis(ctx.now + delay_ms)
         ctx.set_timer(CommitDue(), min(delay_ms, left))
 
-    def _settle(self, failure: Failure | None, ctx: Context) -> None:
+    def _complete_commit(self, failure: Failure | None, ctx: Context) -> None:
         commit = self._waiting.popleft()
-        self._tell(commit, failure)
+        self._report_result(commit, failure)
         if commit.release_after:
             self._member.released(commit.release_after, ctx)
 
-    def _tell(self, commit: _Commit, failure: Failure | None) -> None:
+    def _report_result(self, commit: _Commit, failure: Failure | None) -> None:
         if commit.token is not None:
             self._verdict(commit.token, failure)

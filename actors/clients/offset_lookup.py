@@ -116,7 +116,7 @@ class OffsetLookup:
         requests: dict[Address, tuple[list[OffsetLookupRequest], list[OffsetQuery]]] = {}
         for queries in self._queries.values():
             for query in queries:
-                if self._late(query, ctx.now):
+                if self._is_expired(query, ctx.now):
                     late.append(query)
                     continue
                 if query.next_at <= ctx.now:
@@ -124,7 +124,7 @@ class OffsetLookup:
                 times.append(query.next_at)
                 if query.deadline is not None:
                     times.append(query.deadline)
-                if query.known_by is not None and self._unknown(query):
+                if query.known_by is not None and self._partition_is_unknown(query):
                     times.append(query.known_by)
         for to, (asked, wire) in requests.items():
             self._next_id += 1
@@ -135,7 +135,7 @@ class OffsetLookup:
         if times:
             self._due_at = Millis(max(ctx.now + 1, min(times)))
             ctx.set_timer(LookupDue(), self._due_at - ctx.now)
-        return [OffsetLookupResult(query, None, self._too_late(query)) for query in late]
+        return [OffsetLookupResult(query, None, self._timeout_failure(query)) for query in late]
 
     def _ask_leader(
         self,
@@ -190,17 +190,17 @@ class OffsetLookup:
         if not queries:
             del self._queries[query.owner]
 
-    def _late(self, query: OffsetLookupRequest, now: Millis) -> bool:
+    def _is_expired(self, query: OffsetLookupRequest, now: Millis) -> bool:
         if query.deadline is not None and query.deadline <= now:
             return True
-        return query.known_by is not None and query.known_by <= now and self._unknown(query)
+        return query.known_by is not None and query.known_by <= now and self._partition_is_unknown(query)
 
-    def _unknown(self, query: OffsetLookupRequest) -> bool:
+    def _partition_is_unknown(self, query: OffsetLookupRequest) -> bool:
         """Whether a broker has answered about the topic, and the partition does not exist."""
         name = self._leadership.topics.get(query.topic)
         return self._leadership.answered_about(query.topic) and (name is None or query.index >= name.partitions)
 
-    def _too_late(self, query: OffsetLookupRequest) -> Failure:
+    def _timeout_failure(self, query: OffsetLookupRequest) -> Failure:
         if not self._leadership.answered_about(query.topic):
             return self._leadership.unreachable()
         name = self._leadership.topics.get(query.topic)

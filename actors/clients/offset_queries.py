@@ -26,7 +26,7 @@ class OffsetQueryCallbacks(Protocol):
         ...
 
 
-class _Asked:
+class _PendingLookup:
     """A command for which some answers are missing."""
 
     def __init__(self, token: object, left: int) -> None:
@@ -42,11 +42,11 @@ class OffsetQueries:
         self._lookup = lookup
         self._topic_timeout_ms = topic_timeout_ms  # after this time an unknown partition counts as missing
         self._callbacks = callbacks
-        self._pending: dict[_Asked, None] = {}
+        self._pending: dict[_PendingLookup, None] = {}
 
     def ask(self, command: LookUp, ctx: Context) -> None:
         """Send the queries of a `LookUp` command."""
-        asked = _Asked(command.token, len(command.queries))
+        asked = _PendingLookup(command.token, len(command.queries))
         if not command.queries:
             self._callbacks.offsets(command.token, {})
             return
@@ -63,7 +63,7 @@ class OffsetQueries:
         """Handle the result of a query; return False if it belongs to another object."""
         query, found, failure = answer
         asked = query.owner
-        if not isinstance(asked, _Asked):
+        if not isinstance(asked, _PendingLookup):
             return False
         if asked not in self._pending:
             return True

@@ -185,13 +185,13 @@ class PartitionQueue:
         self.last_error = None
         self._identity_confirmed = True
         self._last_acked = max(self._last_acked, base_offset + len(batch) - 1)
-        return [BatchAcked(batch, base_offset), *self._settle()]
+        return [BatchAcked(batch, base_offset), *self._remove_completed()]
 
     def refused(self, batch: Batch, refusal: Failure) -> list[Outcome]:
         """The leader will never accept this batch. The failure is reported once all earlier batches have an outcome."""
         batch.refusal = refusal
         batch.request = None
-        return self._settle()
+        return self._remove_completed()
 
     def out_of_order(self, batch: Batch, error: ErrorCode, log_start: int, reason: str) -> list[Outcome]:
         """The leader lacks the records before this batch, or does not know this producer (any more)."""
@@ -205,12 +205,12 @@ class PartitionQueue:
         # forgets the producer.
         forgotten = log_start > self._last_acked >= 0 and batch.attempts == 1
         if not fenced and (self._acks == 1 or forgotten):
-            self._restart(new_id=False)
+            self._restart_sequences(new_id=False)
             return []
         sentence = (
             reason or f"the leader of {self.topic}-{self.partition.index} does not have records that it acknowledged"
         )
-        return self._fail_flying(Failure(Why.UNKNOWN_OUTCOME, sentence, error), new_id=fenced)
+        return self._fail_in_flight(Failure(Why.UNKNOWN_OUTCOME, sentence, error), new_id=fenced)
 
     def expire(self, now: Millis) -> list[Outcome]:
         """Fail the batches whose deadline has passed."""
@@ -219,13 +219,13 @@ class PartitionQueue:
             head = self.in_flight[0]
             if any(batch.done for batch in self.in_flight):
                 head.done = True
-                outcomes += [BatchAcked(head, -1), *self._settle()]
+                outcomes += [BatchAcked(head, -1), *self._remove_completed()]
             else:
-                outcomes += self._fail_flying(self._unanswered(head), new_id=False)
+                outcomes += self._fail_in_flight(self._unanswered_failure(head), new_id=False)
         waiting = self.accumulator.waiting
         while waiting and waiting[0].deadline <= now:
             batch = waiting.popleft()
-            outcomes.append(BatchFailed(batch, self._too_late(batch)))
+            outcomes.append(BatchFailed(batch, self._timeout_failure(batch)))
         return outcomes
 
     def plan_last_attempt(self, batch: Batch, now: Millis, margin_ms: int) -> list[Outcome]:
@@ -246,14 +246,14 @@ class PartitionQueue:
         flying = Failure(Why.UNKNOWN_OUTCOME, failure.sentence, failure.error)
         if self.last_error is not None and all(batch.refusals == batch.attempts for batch in self.in_flight):
             flying = failure._replace(sentence=f"{failure.sentence}; {self._not_written(self.last_error).sentence}")
-        outcomes = self._fail_flying(flying, new_id=False)
+        outcomes = self._fail_in_flight(flying, new_id=False)
         outcomes += [BatchFailed(batch, failure) for batch in self.accumulator.waiting]
         self.accumulator.waiting.clear()
         return outcomes
 
     # --- Rules for sequences ---
 
-    def _unanswered(self, batch: Batch) -> Failure:
+    def _unanswered_failure(self, batch: Batch) -> Failure:
         """Return the failure of a batch whose deadline has passed. If the leader refused every attempt, the batch was
         certainly not written.
         """
@@ -272,7 +272,7 @@ class PartitionQueue:
         sentence = f"the records were not written to {self.topic}-{self.partition.index}: {complaint.sentence}"
         return Failure(Why.TIMED_OUT, sentence, complaint.error)
 
-    def _too_late(self, batch: Batch) -> Failure:
+    def _timeout_failure(self, batch: Batch) -> Failure:
         place = f"{self.topic}-{self.partition.index}"
         if batch.attempts:
             return Failure(
@@ -284,7 +284,7 @@ class PartitionQueue:
         sentence = f"{place} had no leader that took the records in time; they were not written: are its brokers up?"
         return Failure(Why.TIMED_OUT, sentence)
 
-    def _settle(self) -> list[Outcome]:
+    def _remove_completed(self) -> list[Outcome]:
         """Remove completed batches from the front. If one was refused, restart the sequences for those behind it."""
         outcomes: list[Outcome] = []
         while self.in_flight:
@@ -294,22 +294,22 @@ class PartitionQueue:
             elif head.refusal is not None:
                 self.in_flight.popleft()
                 outcomes.append(BatchFailed(head, head.refusal))
-                self._restart(new_id=False)
+                self._restart_sequences(new_id=False)
             else:
                 break
         return outcomes
 
-    def _fail_flying(self, failure: Failure, *, new_id: bool) -> list[Outcome]:
+    def _fail_in_flight(self, failure: Failure, *, new_id: bool) -> list[Outcome]:
         if not self.in_flight:
             return []
         outcomes: list[Outcome] = [
             BatchFailed(batch, batch.refusal or failure) for batch in self.in_flight if not batch.done
         ]
         self.in_flight.clear()
-        self._restart(new_id=new_id)
+        self._restart_sequences(new_id=new_id)
         return outcomes
 
-    def _restart(self, *, new_id: bool) -> None:
+    def _restart_sequences(self, *, new_id: bool) -> None:
         """Take a new epoch and start again at sequence zero. The batches in flight wait again, in order."""
         while self.in_flight:
             batch = self.in_flight.pop()

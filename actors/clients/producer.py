@@ -129,27 +129,27 @@ class ProducerActor(Actor):
                 self._on_produced(message, ctx)
             case SendFrom(send_buffer):
                 self._send_buffer = send_buffer
-                self._take_in(ctx)
+                self._drain_send_buffer(ctx)
             case SendRecords(topic, records, tokens, partition):
                 self._on_send(SendRows(topic, rows_of(records, tokens), partition), ctx)
             case Leadership() | LeadershipUpdate():
-                self._moved(self.leadership.on_message(message, ctx), ctx)
+                self._on_leaders_changed(self.leadership.on_message(message, ctx), ctx)
             case ProducerIdGiven():
                 self._on_identity(message, ctx)
             case PeerGone(node=node):
-                self._lost_at(node)
+                self._on_node_lost(node)
                 self.leadership.refresh(ctx)
             case PeerBack(node=node):
-                self._lost_at(node)
+                self._on_node_lost(node)
             case Reborn():
-                self._lost_at(node_of(sender))
+                self._on_node_lost(node_of(sender))
             case Flush(token):
                 self._on_flush(token, ctx)
             case Close(timeout_ms):
                 self._on_close(timeout_ms, ctx)
             case _:
                 return
-        self._pump(ctx)
+        self._send_and_set_timer(ctx)
 
     def on_timer(self, timer: Timer, ctx: Context) -> None:
         if self.leadership.on_timer(timer, ctx):
@@ -161,12 +161,12 @@ class ProducerActor(Actor):
             case RequestDue(id):
                 self._on_request_due(id, ctx)
             case IntakeDue():
-                self._take_in(ctx)
+                self._drain_send_buffer(ctx)
             case IdentityDue():
                 self._ask_identity(ctx)
             case CloseDue():
-                self._give_up(Failure(Why.CLOSED, "the producer was closed before these records could be sent"))
-        self._pump(ctx)
+                self._fail_all(Failure(Why.CLOSED, "the producer was closed before these records could be sent"))
+        self._send_and_set_timer(ctx)
 
     def describe(self) -> ProducerDescription:
         return ProducerDescription(
@@ -179,7 +179,7 @@ class ProducerActor(Actor):
 
     # --- Incoming records ---
 
-    def _take_in(self, ctx: Context) -> bool:
+    def _drain_send_buffer(self, ctx: Context) -> bool:
         """Read the send buffer, up to the limit for one turn of the event loop. Return True if there were records."""
         pause = min(INTAKE_MS, self.settings.linger_ms // 2)  # 0: the application sends `SendFrom` for new records
         commands = self._send_buffer.drain(again=pause > 0) if self._send_buffer is not None else ()
@@ -202,11 +202,11 @@ class ProducerActor(Actor):
             self._accept(command, partition_queues, ctx.now + self.settings.delivery_timeout_ms, ctx)
             return
         if not may_appear(command.topic):
-            self._callbacks.failed(command.rows.tokens, self._unknown(command.topic))
+            self._callbacks.failed(command.rows.tokens, self._unknown_topic_failure(command.topic))
             return
         size = sum(command.rows.sizes)
         if self._buffered + size > self.settings.buffer_bytes:
-            self._callbacks.failed(command.rows.tokens, self._full())
+            self._callbacks.failed(command.rows.tokens, self._buffer_full_failure())
             return
         self._buffered += size
         deadline = Millis(ctx.now + self.settings.topic_timeout_ms)
@@ -252,7 +252,7 @@ class ProducerActor(Actor):
                 room -= size
                 admitted.append(place)
         if refused:
-            self._callbacks.failed(refused, self._full())
+            self._callbacks.failed(refused, self._buffer_full_failure())
         return admitted
 
     def _fill(self, share: RoutedRecords, deadline: int, ctx: Context) -> list[int]:
@@ -292,9 +292,9 @@ class ProducerActor(Actor):
                     for partition_queue in partition_queues:
                         partition_queue.accumulator.flush()
                     self._scheduler.recheck_all()
-                self._over(waiting.serial)
+                self._mark_complete(waiting.serial)
 
-    def _full(self) -> Failure:
+    def _buffer_full_failure(self) -> Failure:
         limit = self.settings.buffer_bytes
         return Failure(Why.BUFFER_FULL, f"{limit} bytes of records are waiting to be sent: wait, or raise buffer_bytes")
 
@@ -304,13 +304,13 @@ class ProducerActor(Actor):
 
     # --- Outgoing batches ---
 
-    def _pump(self, ctx: Context) -> None:
+    def _send_and_set_timer(self, ctx: Context) -> None:
         """Send all batches that may be sent now, then set the timer for the next one."""
         if self._closed:
             return
         while self._send_due(ctx) and self.settings.acks == 0:
             pass  # with acks=0 no batch stays in flight, so more may be sent
-        self._set_wake(ctx)
+        self._set_timer(ctx)
         if self._closing and not self._incomplete:
             self._closed = True
             ctx.cancel_timer(CloseDue())
@@ -343,7 +343,7 @@ class ProducerActor(Actor):
         while (batch := partition_queue.next_batch(ctx.now)) is not None and (
             partial or partition_queue.is_ready(batch)
         ):
-            if not self._identify(partition_queue, ctx):
+            if not self._ensure_producer_id(partition_queue, ctx):
                 return
             epochs[partition_queue.partition] = route.epoch
             partition_queue.sent(batch, _NOT_YET)
@@ -379,7 +379,7 @@ class ProducerActor(Actor):
         self._requests.add(request_id, to, batches, ctx.now)
         ctx.set_timer(RequestDue(request_id), settings.request_timeout_ms)
 
-    def _set_wake(self, ctx: Context) -> None:
+    def _set_timer(self, ctx: Context) -> None:
         """Set the timer for the next linger time, backoff or deadline that ends."""
         soonest = self._scheduler.next_wakeup(ctx.now)
         for waiting in self._unresolved.values():
@@ -411,11 +411,11 @@ class ProducerActor(Actor):
                 and partition_queue is not None
                 and message.id in batch.requests[batch.retired_attempts :]
             ):
-                self._report(self._judge(partition_queue, batch, request, message.id, answer, ctx))
+                self._report(self._on_batch_answer(partition_queue, batch, request, message.id, answer, ctx))
         if all(batch.request != message.id for batch in request.batches.values()):
             ctx.cancel_timer(RequestDue(message.id))
 
-    def _judge(
+    def _on_batch_answer(
         self,
         partition_queue: PartitionQueue,
         batch: Batch,
@@ -468,14 +468,14 @@ class ProducerActor(Actor):
             self._scheduler.recheck_all()
             self.leadership.refresh(ctx)
 
-    def _lost_at(self, node: str) -> None:
+    def _on_node_lost(self, node: str) -> None:
         """Requests to this node are lost: send their batches again to the current leaders."""
         for request_id, request in self._requests.sent_to(node):
             for partition in request.batches:
                 self._partition_queues.by_partition[partition].request_lost(request_id)
         self._scheduler.recheck_all()
 
-    def _moved(self, partitions: list[Partition], ctx: Context) -> None:
+    def _on_leaders_changed(self, partitions: list[Partition], ctx: Context) -> None:
         for partition in partitions:
             partition_queue = self._partition_queues.by_partition.get(partition)
             if partition_queue is None:
@@ -495,7 +495,7 @@ class ProducerActor(Actor):
 
     # --- Producer id ---
 
-    def _identify(self, partition_queue: PartitionQueue, ctx: Context) -> bool:
+    def _ensure_producer_id(self, partition_queue: PartitionQueue, ctx: Context) -> bool:
         """Whether this partition has a producer id (or needs none)."""
         if not self._idempotent or partition_queue.identity is not None:
             return True
@@ -550,9 +550,9 @@ class ProducerActor(Actor):
                 )
             else:
                 self._callbacks.failed(batch.tokens, outcome.failure)
-            self._over(batch.serial)
+            self._mark_complete(batch.serial)
 
-    def _over(self, serial: int) -> None:
+    def _mark_complete(self, serial: int) -> None:
         for token in self._incomplete.complete(serial):
             self._callbacks.flushed(token)
 
@@ -564,13 +564,13 @@ class ProducerActor(Actor):
             while waiting and waiting[0].deadline <= ctx.now:
                 late = waiting.pop(0)
                 self._buffered -= late.size
-                self._callbacks.failed(late.command.rows.tokens, self._unknown(topic))
-                self._over(late.serial)
+                self._callbacks.failed(late.command.rows.tokens, self._unknown_topic_failure(topic))
+                self._mark_complete(late.serial)
             if not waiting:
                 del self._unresolved[topic]
                 self.leadership.unwant(topic)
 
-    def _unknown(self, topic: str) -> Failure:
+    def _unknown_topic_failure(self, topic: str) -> Failure:
         if may_appear(topic) and not self.leadership.answered_about(topic):
             return self.leadership.unreachable()
         sentence = f"there is no topic {topic}: create it first, or check its name"
@@ -579,7 +579,7 @@ class ProducerActor(Actor):
     # --- Flush and close ---
 
     def _flush_all(self, ctx: Context) -> None:
-        while self._take_in(ctx):
+        while self._drain_send_buffer(ctx):
             pass  # a flush includes all records that the application has already put into the send buffer
         for partition_queue in self._scheduler:
             partition_queue.accumulator.flush()
@@ -595,14 +595,14 @@ class ProducerActor(Actor):
         self._closing = True
         ctx.set_timer(CloseDue(), timeout_ms)
 
-    def _give_up(self, failure: Failure) -> None:
+    def _fail_all(self, failure: Failure) -> None:
         for partition_queue in self._scheduler:
             self._report(partition_queue.fail_all(failure))
         for topic in [*self._unresolved]:
             for waiting in self._unresolved.pop(topic):
                 self._buffered -= waiting.size
                 self._callbacks.failed(waiting.command.rows.tokens, failure)
-                self._over(waiting.serial)
+                self._mark_complete(waiting.serial)
 
 
 def _fits(batches: dict[Partition, Batch], partition: Partition, size: int) -> bool:

@@ -154,7 +154,7 @@ class SendScheduler:
         for to, leader in self._leaders.items():
             if leader.stale or due:
                 leader.stale = True  # for `next_wakeup`
-                self._look(to, leader, now, due, going)
+                self._collect_sendable(to, leader, now, due, going)
         return going
 
     def overdue(self, now: Millis) -> list[PartitionQueue]:
@@ -169,7 +169,7 @@ class SendScheduler:
         for to, leader in list(self._leaders.items()):
             if leader.stale:
                 leader.stale = False
-                leader.due = _next(leader, now)
+                leader.due = _next_due_time(leader, now)
                 if not leader.partition_queues:
                     del self._leaders[to]
         return min((leader.due for leader in self._leaders.values() if leader.due is not None), default=None)
@@ -185,14 +185,16 @@ class SendScheduler:
         self._leader_of[partition_queue.partition] = leader
         return leader
 
-    def _apart_ms(self) -> int:
+    def _request_interval_ms(self) -> int:
         """The least time between two requests, given by the slowest leader for which batches wait."""
         known = self._response_times
         return int(
             max((known[to].send_interval_ms for to in self._leaders if to is not None and to in known), default=0.0)
         )
 
-    def _look(self, to: Address | None, leader: _Leader, now: Millis, due: bool, going: list[ReadyQueue]) -> None:
+    def _collect_sendable(
+        self, to: Address | None, leader: _Leader, now: Millis, due: bool, going: list[ReadyQueue]
+    ) -> None:
         unanswered = False
         waiting: list[PartitionQueue] = []
         for partition_queue in list(leader.partition_queues.values()):
@@ -215,7 +217,7 @@ class SendScheduler:
             return
         if to is not None:
             # Other batches are sent in this turn, so these may be sent too.
-            held = self._last_sent_at + self._apart_ms() if self._last_sent_at < now else now
+            held = self._last_sent_at + self._request_interval_ms() if self._last_sent_at < now else now
             if unanswered:
                 patience = self._response_times[to].patience if to in self._response_times else PATIENCE_MS
                 held = max(held, self._sent_at.get(to, now) + int(patience))
@@ -229,7 +231,7 @@ class SendScheduler:
         ]
 
 
-def _next(leader: _Leader, now: Millis) -> Millis | None:
+def _next_due_time(leader: _Leader, now: Millis) -> Millis | None:
     """Return the next time at which a linger time, a backoff or a deadline ends."""
     times = [
         time

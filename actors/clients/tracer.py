@@ -45,7 +45,7 @@ class TracerCallbacks(Protocol):
     """Receives the steps of a trace as they happen, and notes their times. None of these methods may raise."""
 
     def began(self, description: PartitionDescription) -> None:
-        """The trace starts. `picture` describes the partition and its replicas."""
+        """The trace starts. `description` describes the partition and its replicas."""
         ...
 
     def asked(self, broker: int) -> None:
@@ -117,7 +117,7 @@ class TracerActor(Actor):
             case Trace():
                 self._forget()
                 self._trace, self._deadline = message, Millis(ctx.now + message.timeout_ms)
-                self._look(ctx)
+                self._describe_topic(ctx)
             case Leadership() | LeadershipUpdate():
                 self.leadership.on_message(message, ctx)
             case Described() if self._trace is not None and self._description is None:
@@ -137,9 +137,9 @@ class TracerActor(Actor):
         if self.leadership.on_timer(timer, ctx) or not isinstance(timer, TraceDue) or self._trace is None:
             return
         if ctx.now >= self._deadline:
-            self._give_up(Why.TIMED_OUT, self._missing(), ctx)
+            self._fail(Why.TIMED_OUT, self._timeout_sentence(), ctx)
         elif self._description is None:
-            self._look(ctx)
+            self._describe_topic(ctx)
         else:
             ctx.set_timer(TraceDue(), AGAIN_MS)
             for broker in self._description.replicas:
@@ -155,7 +155,7 @@ class TracerActor(Actor):
 
     # --- Replicas ---
 
-    def _look(self, ctx: Context) -> None:
+    def _describe_topic(self, ctx: Context) -> None:
         assert self._trace is not None
         ctx.send(self.leadership.any_broker(), Describe(self._id(), [self._trace.topic]))
         ctx.set_timer(TraceDue(), AGAIN_MS)
@@ -167,12 +167,12 @@ class TracerActor(Actor):
         found = next((topic for topic in description.topics if topic.name == trace.topic), None)
         if found is None or trace.partition >= len(found.partitions):
             known = f"it has partitions 0 to {len(found.partitions) - 1}" if found is not None else "create it first"
-            self._give_up(Why.UNKNOWN_TOPIC, f"there is no partition {trace.topic}-{trace.partition}: {known}", ctx)
+            self._fail(Why.UNKNOWN_TOPIC, f"there is no partition {trace.topic}-{trace.partition}: {known}", ctx)
             return
         partition = next(one for one in found.partitions if one.index == trace.partition)
         if partition.leader < 0:
             why = f"{trace.topic}-{trace.partition} has no leader: `barnabas explain` shows why"
-            self._give_up(Why.REFUSED, why, ctx)
+            self._fail(Why.REFUSED, why, ctx)
             return
         self._description, self._partition = partition, Partition(found.id, partition.index)
         self._callbacks.began(partition)
@@ -200,7 +200,7 @@ class TracerActor(Actor):
             self._measures[answer.broker] = measure
         if answer.broker == self._description.leader and measure is not None and not self._sent:
             if not measure.leading:
-                self._give_up(Why.REFUSED, f"b{answer.broker} is no longer the leader: try again", ctx)
+                self._fail(Why.REFUSED, f"b{answer.broker} is no longer the leader: try again", ctx)
                 return
             self._send(measure.hw, ctx)
         self._finish_if_seen(ctx)
@@ -233,7 +233,7 @@ class TracerActor(Actor):
             return
         if batch.error is not ErrorCode.NONE:
             reason = batch.reason or batch.error.name
-            self._give_up(Why.REFUSED, f"the leader did not take the record: {reason}", ctx)
+            self._fail(Why.REFUSED, f"the leader did not take the record: {reason}", ctx)
             return
         self._offset = batch.base_offset
         self._callbacks.acknowledged(batch.base_offset)
@@ -275,7 +275,7 @@ class TracerActor(Actor):
         self._callbacks.done()
         self._end(ctx)
 
-    def _missing(self) -> str:
+    def _timeout_sentence(self) -> str:
         """Return a sentence about the step that did not happen in time."""
         if self._description is None:
             return "no broker described this partition in time: is the cluster up?"
@@ -285,7 +285,7 @@ class TracerActor(Actor):
             return "the record was not acknowledged in time: it may still be written"
         return "not every in-sync replica reported the record in time"
 
-    def _give_up(self, why: Why, sentence: str, ctx: Context) -> None:
+    def _fail(self, why: Why, sentence: str, ctx: Context) -> None:
         self._callbacks.failed(Failure(why, sentence))
         self._end(ctx)
 

@@ -72,16 +72,16 @@ def alter_configs(image: MetadataImage, request: AlterConfigs) -> AdminResult:
             raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, reason)
         record = BrokersConfigured(broker, after)
         of = "all brokers" if broker == ALL_BROKERS else f"b{broker}"
-    records = [] if after == before else [record, *_enough_now(image, record)]
+    records = [] if after == before else [record, *_after_lower_min_insync(image, record)]
     return AdminResult(records, f"a client altered the configs of {of}", topic_id, tried=request.validate_only)
 
 
 def follow_file(image: MetadataImage, file: ClusterDefaults) -> list[MetadataRecord]:
     """Return the records to write when a controller with this cluster file becomes active."""
-    return [] if file == image.defaults else [file, *_enough_now(image, file)]
+    return [] if file == image.defaults else [file, *_after_lower_min_insync(image, file)]
 
 
-def _enough_now(image: MetadataImage, record: MetadataRecord) -> list[PartitionChanged]:
+def _after_lower_min_insync(image: MetadataImage, record: MetadataRecord) -> list[PartitionChanged]:
     """Return the partition changes that follow from a lower min.insync.replicas. The ISR may now be large enough, so
     the partition needs no ELR, and records may be committed.
     """
@@ -177,7 +177,7 @@ def _description(image: MetadataImage, resource: ConfigResource) -> ConfigDescri
         else:
             broker = _broker(image, resource.name)
             entries = [_broker_entry(image, broker, d) for d in broker_configs.DEFINITIONS.values()]
-            entries += _facts(image, broker)
+            entries += _read_only_entries(image, broker)
     except AdminRequestRefused as refused:
         return ConfigDescription(resource.kind, resource.name, refused.error, refused.reason)
     wanted = None if resource.keys is None else set(resource.keys)
@@ -197,7 +197,7 @@ def _topic_entry(image: MetadataImage, own: Mapping[str, str], definition: Confi
     synonyms = []
     if name in own:
         synonyms.append(ConfigSynonym(name, own[name], ConfigSource.TOPIC))
-    synonyms += _for_all(image, called)
+    synonyms += _cluster_wide_synonyms(image, called)
     return _entry(definition, synonyms, called, read_only=definition.fixed)
 
 
@@ -207,11 +207,11 @@ def _broker_entry(image: MetadataImage, broker: int, definition: ConfigDefinitio
     value = image.broker_configs.get(broker, {}).get(name)
     if broker != ALL_BROKERS and value is not None:
         synonyms.append(ConfigSynonym(name, value, ConfigSource.BROKER))
-    synonyms += _for_all(image, name)
+    synonyms += _cluster_wide_synonyms(image, name)
     return _entry(definition, synonyms, name)
 
 
-def _for_all(image: MetadataImage, name: str) -> list[ConfigSynonym]:
+def _cluster_wide_synonyms(image: MetadataImage, name: str) -> list[ConfigSynonym]:
     """Return the values from the configs of all brokers and from the cluster file. `name` is the broker's name of the
     config.
     """
@@ -236,8 +236,8 @@ def _entry(
     default = ConfigSynonym(called, definition.default, ConfigSource.DEFAULT)
     # The record of the cluster file contains all configs. A value that equals the default was not set by the user, so
     # it is left out.
-    said = [s for s in synonyms if (s.source, s.value) != (ConfigSource.FILE, definition.default)]
-    all_of_them = [*said, default]
+    explicit = [s for s in synonyms if (s.source, s.value) != (ConfigSource.FILE, definition.default)]
+    all_of_them = [*explicit, default]
     strongest = all_of_them[0]
     return ConfigEntry(
         name=definition.name,
@@ -251,7 +251,7 @@ def _entry(
     )
 
 
-def _facts(image: MetadataImage, broker: int) -> list[ConfigEntry]:
+def _read_only_entries(image: MetadataImage, broker: int) -> list[ConfigEntry]:
     """Return read-only configs: the properties of a broker, and the defaults for new topics."""
     facts: list[tuple[str, str, str, str]] = []
     if image.defaults is not None:

@@ -45,12 +45,14 @@ def drain(image: MetadataImage, request: DrainBroker) -> AdminResult:
         return AdminResult([BrokerDraining(state.id, False)], "a client cancelled its decommissioning")
     if state.draining:
         return AdminResult([], "")
-    left = [broker for broker in _staying(image) if broker != state.id and not image.brokers[broker].fenced]
+    left = [broker for broker in _remaining_brokers(image) if broker != state.id and not image.brokers[broker].fenced]
     for partition in sorted(image.partitions):
         placed = image.partitions[partition]
         wanted = len(placed.target or placed.replicas)
         if state.id in placed.replicas and wanted > len(left):
-            others = "no other broker is" if not left else f"only {_named(left)} {'is' if len(left) == 1 else 'are'}"
+            others = (
+                "no other broker is" if not left else f"only {_broker_names(left)} {'is' if len(left) == 1 else 'are'}"
+            )
             reason = (
                 f"b{state.id} cannot be decommissioned: {image.name(partition)} has {wanted} replicas, and {others} up "
                 "and not being decommissioned: add a broker first, or reassign the topic to fewer replicas."
@@ -78,7 +80,7 @@ def remove(image: MetadataImage, request: RemoveBroker) -> AdminResult:
 def drain_on(image: MetadataImage) -> ControllerResult:
     """Start to move the next partitions of draining brokers."""
     draining = {broker for broker, state in image.brokers.items() if state.draining}
-    staying = [image.brokers[broker] for broker in _staying(image)]
+    staying = [image.brokers[broker] for broker in _remaining_brokers(image)]
     up = {state.id for state in staying if not state.fenced}
     room = MOVES_AT_ONCE
     todo: list[PartitionState] = []
@@ -102,7 +104,7 @@ def drain_on(image: MetadataImage) -> ControllerResult:
             record = move_to(image, image.partitions[partition], target)
             records += [] if record is None else [record]
     return ControllerResult(
-        records, f"{_named(sorted(draining))} {'is' if len(draining) == 1 else 'are'} being decommissioned"
+        records, f"{_broker_names(sorted(draining))} {'is' if len(draining) == 1 else 'are'} being decommissioned"
     )
 
 
@@ -121,11 +123,11 @@ def _registered(image: MetadataImage, broker: int) -> BrokerState:
     return state
 
 
-def _staying(image: MetadataImage) -> list[int]:
+def _remaining_brokers(image: MetadataImage) -> list[int]:
     return [broker for broker in sorted(image.brokers) if not image.brokers[broker].draining]
 
 
-def _named(brokers: list[int]) -> str:
+def _broker_names(brokers: list[int]) -> str:
     return " and ".join(f"b{broker}" for broker in brokers)
 
 

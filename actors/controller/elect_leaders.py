@@ -28,7 +28,7 @@ def elect(image: MetadataImage, request: ElectLeaders) -> AdminResult:
         if request.unclean:
             reason = "An unclean election may lose records: name each partition."
             raise AdminRequestRefused(ErrorCode.INVALID_REQUEST, reason)
-        return _everywhere(image)
+        return _elect_all_preferred(image)
     if len(request.partitions) > MAX_PER_REQUEST:
         reason = (
             f"A request elects at most {MAX_PER_REQUEST} leaders, this one has {len(request.partitions)} partitions."
@@ -64,7 +64,7 @@ def preferred(image: MetadataImage, state: PartitionState) -> PartitionChanged:
     return _led_by(state, first)
 
 
-def _everywhere(image: MetadataImage) -> AdminResult:
+def _elect_all_preferred(image: MetadataImage) -> AdminResult:
     """Elect the preferred leader of every partition where this is possible, up to the limit for one request."""
     records: list[MetadataRecord] = []
     outcomes: list[PartitionOutcome] = []
@@ -93,7 +93,7 @@ def _unclean(image: MetadataImage, state: PartitionState, request: ElectLeaders)
             ErrorCode.ELECTION_NOT_NEEDED, f"b{state.leader} leads {name}: an unclean election is not needed."
         )
     up = unclean_candidates(image, state)
-    wanted = [leader for topic, index, leader in request.leaders if (topic, index) == _called(image, state)]
+    wanted = [leader for topic, index, leader in request.leaders if (topic, index) == _topic_and_index(image, state)]
     if wanted and wanted[0] not in up:
         raise AdminRequestRefused(
             ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, f"b{wanted[0]} is not a replica of {name} that is up."
@@ -117,7 +117,7 @@ def unclean_change(state: PartitionState, leader: int) -> PartitionChanged:
     return _changed(replace(state, leader=leader, isr=(leader,), elr=(), last_known_elr=()), unclean=True)
 
 
-def _called(image: MetadataImage, state: PartitionState) -> tuple[str, int]:
+def _topic_and_index(image: MetadataImage, state: PartitionState) -> tuple[str, int]:
     return image.topics[state.partition.topic].name, state.partition.index
 
 

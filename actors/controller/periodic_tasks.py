@@ -63,11 +63,11 @@ class PeriodicTasks:
         every_s = int(self._image.broker_config(broker_configs.LEADER_BALANCE_EVERY))
         if every_s != self._every_s:
             self._every_s = every_s
-            self._balance_at = _later(ctx.now, every_s, ctx.random)
+            self._balance_at = _next_run_time(ctx.now, every_s, ctx.random)
         if ctx.now < self._balance_at:
             return self._due_for_returned(ctx.now)
         more = len(out_of_balance(self._image)) > LEADERS_AT_ONCE
-        self._balance_at = ctx.now if more else _later(ctx.now, every_s, ctx.random)
+        self._balance_at = ctx.now if more else _next_run_time(ctx.now, every_s, ctx.random)
         return True
 
     def _due_for_returned(self, now: Millis) -> bool:
@@ -127,5 +127,5 @@ def out_of_balance(image: MetadataImage) -> list[PartitionState]:
     return [state for state in states if state.replicas[0] in poor and may_return(image, state)]
 
 
-def _later(now: Millis, every_s: int, random: Random) -> Millis:
+def _next_run_time(now: Millis, every_s: int, random: Random) -> Millis:
     return Millis(now + every_s * random.randint(800, 1_200))

@@ -98,17 +98,17 @@ def events_of_records(
             case TopicConfigured(id=topic_id, configs=after):
                 topic = image.topics[topic_id]
                 of = f"topic {topic.name!r}"
-                events.append(ConfigsAltered(of=of, changes=_altered(topic.configs, after), cause=cause))
+                events.append(ConfigsAltered(of=of, changes=_changed_configs(topic.configs, after), cause=cause))
             case BrokersConfigured(broker=broker, configs=after):
                 of = "all brokers" if broker == ALL_BROKERS else f"b{broker}"
-                changes = _altered(image.broker_configs.get(broker, {}), after)
+                changes = _changed_configs(image.broker_configs.get(broker, {}), after)
                 events.append(ConfigsAltered(of=of, changes=changes, cause=cause))
             case _:
                 pass
-    return events + _grown(image, records, cause)
+    return events + _partitions_added_events(image, records, cause)
 
 
-def _grown(image: MetadataImage, records: Sequence[MetadataRecord], cause: str) -> list[Event]:
+def _partitions_added_events(image: MetadataImage, records: Sequence[MetadataRecord], cause: str) -> list[Event]:
     added = Counter(record.partition[0] for record in records if isinstance(record, PartitionCreated))
     return [
         PartitionsAdded(
@@ -133,10 +133,10 @@ def _defaults(before: ClusterDefaults | None, after: ClusterDefaults, cause: str
         }
         for defaults in (before, after)
     )
-    return ConfigsAltered(of="topic defaults", changes=_altered(was, is_now), cause=cause)
+    return ConfigsAltered(of="topic defaults", changes=_changed_configs(was, is_now), cause=cause)
 
 
-def _altered(before: Mapping[str, str], after: Mapping[str, str]) -> dict[str, str | None]:
+def _changed_configs(before: Mapping[str, str], after: Mapping[str, str]) -> dict[str, str | None]:
     changed: list[str] = sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
     return {name: after.get(name) for name in changed}
 
@@ -152,7 +152,7 @@ def _topic(record: TopicCreated, records: Sequence[MetadataRecord], cause: str) 
 def _partition(image: MetadataImage, record: PartitionChanged, cause: str) -> list[Event]:
     before = image.partitions[Partition(*record.partition)]
     name = image.name(before.partition)
-    events = _moves(name, before, record, cause)
+    events = _reassignment_events(name, before, record, cause)
     if record.unclean:
         unclean = UncleanElection(partition=name, leader=record.leader, leader_epoch=record.leader_epoch, cause=cause)
         events.append(unclean)
@@ -172,7 +172,7 @@ def _partition(image: MetadataImage, record: PartitionChanged, cause: str) -> li
     return events
 
 
-def _moves(name: str, before: PartitionState, record: PartitionChanged, cause: str) -> list[Event]:
+def _reassignment_events(name: str, before: PartitionState, record: PartitionChanged, cause: str) -> list[Event]:
     replicas, target = record.replicas or list(before.replicas), record.target
     original = list(before.original)
     if target:

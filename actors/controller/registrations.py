@@ -59,7 +59,7 @@ HINTS_IGNORED_MS = 30_000
 STRAY_MS = 100  # a heartbeat that arrives so soon after the report may have been sent before the broker failed
 
 
-class _Hint(NamedTuple):
+class _FencedOnDisconnect(NamedTuple):
     """A broker incarnation that was fenced because a connection was refused."""
 
     incarnation: Incarnation
@@ -74,7 +74,7 @@ class Registrations:
         self._image = image
         self._sessions = sessions
         self.reachability = BrokerReachability(sessions.session_ms // 6)
-        self._hints: dict[int, _Hint] = {}
+        self._fenced_on_disconnect: dict[int, _FencedOnDisconnect] = {}
         # Until when reports of refused connections to these brokers are ignored.
         self._unreachable_until: dict[int, Millis] = {}
         # By stopping broker: the end of the metadata that shows it without leaderships and ISR memberships.
@@ -117,7 +117,7 @@ class Registrations:
             same_boot=message.same_boot,
             clean=known is not None and message.clean_epoch == known.epoch,
             recovered={Partition(*replica.partition): replica for replica in message.recovered}
-            | self._nameless(message),
+            | self._logs_without_topic_id(message),
         )
         record = BrokerRegistered(
             message.broker,
@@ -142,7 +142,7 @@ class Registrations:
         cause = f"b{message.broker} started {how}"
         return ControllerResult([record, *registration_changes(self._image, message.broker, restart)], cause, reply)
 
-    def _nameless(self, message: Register) -> dict[Partition, RecoveredReplica]:
+    def _logs_without_topic_id(self, message: Register) -> dict[Partition, RecoveredReplica]:
         """Return the logs without a topic id, for the partitions that their directories are named after. Such a log may
         belong to an earlier topic, so its end proves nothing: it counts as damaged unless the page cache has survived.
         """
@@ -170,7 +170,7 @@ class Registrations:
         )
 
     def _forget(self, broker: int) -> None:
-        self._hints.pop(broker, None)
+        self._fenced_on_disconnect.pop(broker, None)
         self._left.pop(broker, None)
 
     # --- Heartbeats
@@ -187,7 +187,7 @@ class Registrations:
             return HeartbeatReply(beat.sequence, error, image.controller), None
         state = image.brokers[beat.broker]
         write: WriteRequest | None = None
-        if not fresh or self._stray(beat, ctx.now):
+        if not fresh or self._on_heartbeat_after_disconnect(beat, ctx.now):
             pass
         elif beat.want_stop:
             if not self._idle(beat.broker):
@@ -277,12 +277,12 @@ class Registrations:
     def peer_gone(self, gone: PeerGone, now: Millis) -> WriteRequest | None:
         """A connection was refused: fence the broker at this endpoint, unless the report may be outdated or false."""
         there = [state for _, state in sorted(self._image.brokers.items()) if state.endpoint == gone.node]
-        fenced = [state.id for state in there if not state.fenced and self._believes(gone, state.id, now)]
+        fenced = [state.id for state in there if not state.fenced and self._trusts_disconnect(gone, state.id, now)]
         if not fenced:
             return None
         return WriteRequest(lambda ctx: self._fence_gone(gone, fenced[0], ctx.now), key=("gone", fenced[0]))
 
-    def _believes(self, gone: PeerGone, broker: int, now: Millis) -> bool:
+    def _trusts_disconnect(self, gone: PeerGone, broker: int, now: Millis) -> bool:
         state = self._image.brokers[broker]
         if gone.incarnation not in (0, state.incarnation) or now < self._unreachable_until.get(broker, 0):
             return False
@@ -291,9 +291,9 @@ class Registrations:
 
     def _fence_gone(self, gone: PeerGone, broker: int, now: Millis) -> ControllerResult:
         state = self._image.brokers.get(broker)
-        if state is None or state.fenced or not self._believes(gone, broker, now):
+        if state is None or state.fenced or not self._trusts_disconnect(gone, broker, now):
             return ControllerResult([])
-        self._hints[broker] = _Hint(state.incarnation, now)
+        self._fenced_on_disconnect[broker] = _FencedOnDisconnect(state.incarnation, now)
         return self._fence([broker], f"b{broker}'s process has ended (connection refused)")
 
     def _fence(self, brokers: Sequence[int], cause: str) -> ControllerResult:
@@ -308,18 +308,18 @@ class Registrations:
 
         return ControllerResult(records, cause, reply)
 
-    def _stray(self, beat: BrokerHeartbeat, now: Millis) -> bool:
+    def _on_heartbeat_after_disconnect(self, beat: BrokerHeartbeat, now: Millis) -> bool:
         """Handle a heartbeat of a broker that was fenced because a connection was refused. The broker is alive, so such
         reports about it are ignored for a while.
 
         Return True if the heartbeat came so soon that it may have been sent before the broker failed. It is then
         ignored, and the next heartbeat decides.
         """
-        hint = self._hints.get(beat.broker)
+        hint = self._fenced_on_disconnect.get(beat.broker)
         if hint is None or hint.incarnation != beat.incarnation or not self._image.brokers[beat.broker].fenced:
             return False
         if now - hint.at < STRAY_MS:
             return True
-        del self._hints[beat.broker]
+        del self._fenced_on_disconnect[beat.broker]
         self._unreachable_until[beat.broker] = Millis(now + HINTS_IGNORED_MS)
         return False

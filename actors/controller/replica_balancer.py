@@ -94,7 +94,7 @@ class _Plan(Generic[Key]):
             if broker not in self._racks:
                 taker = self._first(key, broker, self._goal + 1)
                 assert taker is not None, f"{len(self._racks)} brokers cannot keep {self.sets[key]} of {key}"
-                self._give(key, broker, taker)
+                self._move_replica(key, broker, taker)
 
     def spread_over_racks(self, key: Key) -> None:
         """Move replicas that share a rack, as long as there is a rack without a replica."""
@@ -104,18 +104,18 @@ class _Plan(Generic[Key]):
             if rack and rack in others:
                 taker = self._first(key, broker, self._bound)
                 if taker is not None and self._racks[taker] not in others:
-                    self._give(key, broker, taker)
+                    self._move_replica(key, broker, taker)
 
     def fill(self) -> None:
         """Give more partitions to brokers with too few replicas. They first take from brokers above the mean. If racks
         prevent this, they take from any broker that has more replicas.
         """
-        poor = {broker for broker in self._load if self._has_little(broker)}
+        poor = {broker for broker in self._load if self._is_underloaded(broker)}
         near = self._by_nearness(poor) if poor else []
         for key, broker in near:
-            self._take(key, broker, least=self._goal)
+            self._move_replica_to(key, broker, least=self._goal)
         for key, broker in near:
-            self._take(key, broker, least=self._load[broker] + 1)
+            self._move_replica_to(key, broker, least=self._load[broker] + 1)
 
     def relieve(self) -> None:
         """Move replicas away from brokers that exceed their load bound."""
@@ -125,7 +125,7 @@ class _Plan(Generic[Key]):
                     taker = self._first(key, broker, self._goal + 1)
                     lighter = taker is not None and self._load[taker] < self._load[broker] - 1
                     if taker is not None and lighter and self._fits(key, broker, taker):
-                        self._give(key, broker, taker)
+                        self._move_replica(key, broker, taker)
 
     def even_out_leaders(self) -> None:
         """Balance the preferred leaders of each topic. This changes only the order of replicas."""
@@ -141,7 +141,7 @@ class _Plan(Generic[Key]):
 
     # --- Helpers
 
-    def _has_little(self, broker: int) -> bool:
+    def _is_underloaded(self, broker: int) -> bool:
         """Whether the broker has far fewer replicas than its share. The share is the mean of all brokers, or less if
         its rack is small: a rack gets one replica of each partition.
         """
@@ -150,16 +150,16 @@ class _Plan(Generic[Key]):
         share = min(self._mean, len(self.sets) / fellows) if rack else self._mean
         return self._load[broker] * LITTLE[1] < share * LITTLE[0]
 
-    def _take(self, key: Key, taker: int, least: int) -> None:
+    def _move_replica_to(self, key: Key, taker: int, least: int) -> None:
         """Move a replica to `taker` if it has room. The replica comes from the member with the highest load, if this
         load is above `least`.
         """
         if self._load[taker] < self._goal and taker not in self.sets[key]:
-            giver = self._richest(key, taker)
+            giver = self._most_loaded(key, taker)
             if giver is not None and self._load[giver] % _FULL > least:
-                self._give(key, giver, taker)
+                self._move_replica(key, giver, taker)
 
-    def _give(self, key: Key, giver: int, taker: int) -> None:
+    def _move_replica(self, key: Key, giver: int, taker: int) -> None:
         members = self.sets[key]
         members[members.index(giver)] = taker
         if giver in self._load:
@@ -184,7 +184,7 @@ class _Plan(Generic[Key]):
                 break
         return best
 
-    def _richest(self, key: Key, taker: int) -> int | None:
+    def _most_loaded(self, key: Key, taker: int) -> int | None:
         """Return the member with the highest load that `taker` can replace without sharing a rack; None if it can
         replace no member.
         """

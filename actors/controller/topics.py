@@ -46,7 +46,7 @@ def create(image: MetadataImage, request: CreateTopic, creations: Creations, ctx
 
 
 def _create(image: MetadataImage, request: CreateTopic, creations: Creations, ctx: Context) -> AdminResult:
-    replication, partitions = _figures(image, request, creations)
+    replication, partitions = _validated_counts(image, request, creations)
     topic_id = new_topic_id(image, ctx.random)
     if request.assignments:
         created = _assigned(image, topic_id, 0, request.assignments)
@@ -161,7 +161,7 @@ def new_topic_id(image: MetadataImage, random: Random) -> TopicId:
             return topic_id
 
 
-def _figures(image: MetadataImage, request: CreateTopic, creations: Creations) -> tuple[int, int]:
+def _validated_counts(image: MetadataImage, request: CreateTopic, creations: Creations) -> tuple[int, int]:
     """Check the request; return the replication factor and the number of partitions. Raises `AdminRequestRefused`."""
     problem = name_problem(request.name)
     if problem is None and request.name in INTERNAL_TOPICS:

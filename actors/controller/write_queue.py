@@ -104,7 +104,7 @@ class WriteRequest(NamedTuple):
     subject: Subject | None = None  # None: the decision has a commit of its own
 
 
-class _Waiting(NamedTuple):
+class _UncommittedWrite(NamedTuple):
     end: int
     decided: list[tuple[WriteRequest, ControllerResult]]
 
@@ -118,7 +118,7 @@ class WriteQueue:
         self._limit = limit
         self._queue: deque[WriteRequest] = deque()
         self._keys: set[Hashable] = set()
-        self._uncommitted: _Waiting | None = None  # appended, but not committed yet
+        self._uncommitted: _UncommittedWrite | None = None  # appended, but not committed yet
 
     def __len__(self) -> int:
         return len(self._queue) + (0 if self._uncommitted is None else len(self._uncommitted.decided))
@@ -156,7 +156,7 @@ class WriteQueue:
             self._keys.discard(write.key)
             decision = write.decide(ctx)
             if not decision.records and not decided:
-                self._conclude(write, decision, ctx)
+                self._send_reply(write, decision, ctx)
                 return True
             records += decision.records
             decided.append((write, decision))
@@ -168,7 +168,7 @@ class WriteQueue:
                 break
         _check_level(records, self._level())
         end = self._quorum.append(encode_records(records, timestamp=ctx.wall), ctx)
-        self._uncommitted = _Waiting(end, decided)
+        self._uncommitted = _UncommittedWrite(end, decided)
         return True
 
     def committed(self, end: int, ctx: Context) -> None:
@@ -176,7 +176,7 @@ class WriteQueue:
         if self._uncommitted is not None and end >= self._uncommitted.end:
             waiting, self._uncommitted = self._uncommitted, None
             for write, decision in waiting.decided:
-                self._conclude(write, decision, ctx)
+                self._send_reply(write, decision, ctx)
 
     def fail_all(self, ctx: Context) -> int:
         """The leadership is lost: drop all decisions and answer their senders with an error. Return their number."""
@@ -190,7 +190,7 @@ class WriteQueue:
         return len(dropped)
 
     @staticmethod
-    def _conclude(write: WriteRequest, decision: ControllerResult, ctx: Context) -> None:
+    def _send_reply(write: WriteRequest, decision: ControllerResult, ctx: Context) -> None:
         reply = decision.reply()
         if reply is not None and write.sender is not None:
             ctx.send(write.sender, reply)

@@ -126,7 +126,7 @@ class MetadataFollower:
         self.known_end = max(self.known_end, update.offset)
         before = self.image.end
         if update.records is not None and update.offset > self.image.end:
-            self._take(update)
+            self._apply_update(update)
         if self.known_end > self.image.end:
             self.refresh(ctx)
         return self.image.end > before
@@ -135,7 +135,7 @@ class MetadataFollower:
         """Handle the answer with a part of the metadata log."""
         if self._request is None or answer.id != self._request.id:
             return False
-        self._settle(ctx)
+        self._finish_request(ctx)
         if answer.error is not ErrorCode.NONE:
             self._retry(ctx)
             return False
@@ -145,14 +145,14 @@ class MetadataFollower:
             self._retry(ctx)
             return False
         self._apply_early()
-        self._proceed(before, ctx)
+        self._fetch_rest(before, ctx)
         return self.image.end > before or self.caught_up > was
 
     def on_snapshot(self, answer: MetadataSnapshot, ctx: Context) -> bool:
         """Handle a piece of a snapshot. The last piece replaces the image."""
         if self._request is None or answer.id != self._request.id:
             return False
-        self._settle(ctx)
+        self._finish_request(ctx)
         if not self._pieces.add(answer):
             self._retry(ctx)
             return False
@@ -205,7 +205,7 @@ class MetadataFollower:
         controllers.send(to, self._request, ctx)
         ctx.set_timer(MetadataFetchLost(), RETRY_MS + ctx.lateness.slack_ms // 2 + ctx.random.randint(0, JITTER_MS))
 
-    def _settle(self, ctx: Context) -> None:
+    def _finish_request(self, ctx: Context) -> None:
         """The outstanding request was answered: cancel its timeout."""
         self._request = None
         ctx.cancel_timer(MetadataFetchLost())
@@ -216,7 +216,7 @@ class MetadataFollower:
         self._request_scheduled = True
         ctx.set_timer(MetadataFetchDue(), RETRY_MS + ctx.random.randint(0, JITTER_MS))
 
-    def _proceed(self, before: int, ctx: Context) -> None:
+    def _fetch_rest(self, before: int, ctx: Context) -> None:
         """Fetch the rest: at once if this answer brought new records, or after a pause if this controller is itself
         behind.
         """
@@ -239,7 +239,7 @@ class MetadataFollower:
 
     # --- Applying
 
-    def _take(self, update: MetadataUpdate) -> None:
+    def _apply_update(self, update: MetadataUpdate) -> None:
         """Apply a message and the kept ones that follow it. If it comes too early, keep it."""
         assert update.records is not None
         if update.previous <= self.image.end:

@@ -29,7 +29,7 @@ class Bridge:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self._posted: deque[Callable[[], object]] = deque()
-        self._woken = False  # a call of `_listen` is scheduled, and will see everything in `_posted`
+        self._woken = False  # a call of `_run_posted` is scheduled, and will see everything in `_posted`
         self._waiters: set[asyncio.Future[None]] = set()
 
     def post(self, call: Callable[[], object]) -> None:
@@ -38,7 +38,7 @@ class Bridge:
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed, so no task waits for this
-                self.loop.call_soon_threadsafe(self._listen)
+                self.loop.call_soon_threadsafe(self._run_posted)
 
     def wake(self) -> None:
         """Make the tasks that wait in `until` check their conditions again. Any thread may call this."""
@@ -65,7 +65,7 @@ class Bridge:
         """Wait for a reply, and return whether it came in time. The calls that were posted before it have then run."""
         reply.then(self.wake)
         arrived = await self.until(reply.done, timeout)
-        self._listen()
+        self._run_posted()
         return arrived
 
     async def answer(self, request: PendingRequest[T]) -> T:
@@ -89,8 +89,8 @@ class Bridge:
             if not waiter.done():
                 waiter.set_result(None)
 
-    def _listen(self) -> None:
-        self._woken = False  # reset this first, so that a call that is posted from now on schedules `_listen` again
+    def _run_posted(self) -> None:
+        self._woken = False  # reset this first, so that a call that is posted from now on schedules `_run_posted` again
         while self._posted:
             self._posted.popleft()()
 

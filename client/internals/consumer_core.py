@@ -183,11 +183,11 @@ class ConsumerCore(RebalanceHandling):
         self._runtime.tell(PauseFetching(list(partitions)))
         for place in places:
             with self._changed:
-                position = self._at(place) if self._fetch_buffer.waits(place) else -1
+                position = self._next_offset(place) if self._fetch_buffer.waits(place) else -1
             # Drop the buffered records, because they take room from other partitions. They are fetched again after
             # `resume`.
             if position >= 0:
-                self._go(place, Start(position))
+                self._move_position(place, Start(position))
 
     def resume(self, *partitions: tuple[str, int]) -> None:
         """Return records of these partitions again."""
@@ -251,7 +251,7 @@ class ConsumerCore(RebalanceHandling):
                 self._next_position if fetch_buffer.waits(at_hand) else max(self._next_position, place.reached)
             )
 
-    def _something(self) -> bool:
+    def _has_poll_work(self) -> bool:
         """Return whether a poll might have something to do: records, an error, a rebalance or the end."""
         return bool(
             self._guard.closed
@@ -347,12 +347,12 @@ class ConsumerCore(RebalanceHandling):
 
     def _located(self, place: TopicPartition) -> bool:
         """Return whether the position in this partition is known."""
-        return self._reads(place) and self._at(place) >= 0
+        return self._reads(place) and self._next_offset(place) >= 0
 
     def _not_located(self, place: TopicPartition, timeout: float) -> OperationTimeout:
         return OperationTimeout(f"the position in {place.topic}-{place.partition} was not known within {timeout:g} s")
 
-    def _at(self, place: TopicPartition) -> int:
+    def _next_offset(self, place: TopicPartition) -> int:
         """Return the offset of the next record that the application will get, or -1 if it is not known yet. The caller
         holds the lock.
         """
@@ -360,11 +360,11 @@ class ConsumerCore(RebalanceHandling):
             return self._ready[0].offset
         return self._fetch_buffer.partitions[place].position
 
-    def _behind(self, place: TopicPartition) -> int:
+    def _lag(self, place: TopicPartition) -> int:
         """Return the distance to the latest known high watermark. The caller holds the lock."""
-        return max(0, self._fetch_buffer.partitions[place].hw - self._at(place))
+        return max(0, self._fetch_buffer.partitions[place].hw - self._next_offset(place))
 
-    def _go(self, place: TopicPartition, to: Start) -> None:
+    def _move_position(self, place: TopicPartition, to: Start) -> None:
         """Continue reading this partition at another position, and drop its buffered records."""
         fetch_buffer = self._fetch_buffer
         with self._changed:
@@ -394,7 +394,7 @@ class ConsumerCore(RebalanceHandling):
         with self._changed:
             self._fetch_buffer.notify()
 
-    def _last_words(self) -> None:
+    def _before_close(self) -> None:
         if self._group is not None and self._group.auto_commit:
             self._commit_silently()
         with self._changed:

@@ -132,9 +132,9 @@ def call_back(calls: Iterable[Callable[[], object]]) -> None:
         left = False
 
     while left:
-        told: Future[None] = Future()
-        told.add_done_callback(call_rest)
-        told.set_result(None)
+        finished: Future[None] = Future()
+        finished.add_done_callback(call_rest)
+        finished.set_result(None)
 
 
 class ClientCore:
@@ -189,11 +189,11 @@ class ClientCore:
             return False
         self._guard.closed = True
         with suppress(BarnabasError):  # the I/O thread has ended, and its open work has failed
-            self._last_words()
+            self._before_close()
             self._runtime.tell(Close(max(0, int(timeout * 1000))))
         return True
 
-    def _last_words(self) -> None:
+    def _before_close(self) -> None:
         """Send the last commands before `Close`. Subclasses override this."""
 
     def _close_and_wait(self, timeout: float = 0.0) -> None:

@@ -24,7 +24,7 @@ PROGRAM = 32  # clients leave so many descriptors to the rest of the program
 SCARCE = 200  # with fewer free descriptors, a new client is frugal
 
 
-class _Program:
+class _ProcessShare:
     """What the clients of this process have together."""
 
     def __init__(self) -> None:
@@ -44,7 +44,7 @@ class _Program:
         return limit - max(used + PROGRAM // 2, self.promised + PROGRAM)
 
 
-_program = _Program()
+_program = _ProcessShare()
 os.register_at_fork(after_in_child=_program.__init__)  # type: ignore[misc]
 
 

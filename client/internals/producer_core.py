@@ -214,7 +214,7 @@ class ProducerCore(ClientCore):
     def _fail_open_work(self, sentence: str) -> None:
         self._outcomes.fail_all(sentence)
 
-    def _last_words(self) -> None:
+    def _before_close(self) -> None:
         self._send_buffer.close()
         with self._changed:
             self._changed.notify_all()

@@ -1,8 +1,8 @@
 """The part of a consumer in a group that never waits: it handles rebalances and sends commits.
 
-Whenever the application asks for records, the blocking or asyncio consumer first calls `_come`. Then it handles each
-rebalance from `_next_rebalance`: it calls or awaits the callback, and then calls `_rebalanced`, even if the callback
-raised.
+Whenever the application asks for records, the blocking or asyncio consumer first calls `_note_poll`. Then it handles
+each rebalance from `_next_rebalance`: it calls or awaits the callback, and then calls `_rebalanced`, even if the
+callback raised.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ class RebalanceHandling(ClientCore):
     _group: GroupOptions | None  # None: the consumer has no group
     _ready: deque[ConsumerRecord]
 
-    def _at(self, place: TopicPartition) -> int:
+    def _next_offset(self, place: TopicPartition) -> int:
         raise NotImplementedError
 
     # --- Polls ---
 
-    def _come(self) -> None:
+    def _note_poll(self) -> None:
         """Note that the application asks for records, so it has processed the records of earlier polls. Commit if it is
         time.
         """
@@ -51,12 +51,12 @@ class RebalanceHandling(ClientCore):
         positions = {at: offset for at, offset in self._positions().items() if group.committed.get(at) != offset}
         if positions:
             group.committed.update(positions)
-            self._runtime.tell(CommitPositions(None, _told(positions), int(CLOSE_TIMEOUT * 1000)))
+            self._runtime.tell(CommitPositions(None, _offsets_to_commit(positions), int(CLOSE_TIMEOUT * 1000)))
 
     def _positions(self) -> dict[TopicPartition, int]:
         """Return the positions of all partitions that this consumer reads, if they are known."""
         with self._fetch_buffer.changed:
-            positions = {at: self._at(at) for at in sorted(self._fetch_buffer.partitions)}
+            positions = {at: self._next_offset(at) for at in sorted(self._fetch_buffer.partitions)}
         return {at: offset for at, offset in positions.items() if offset >= 0}
 
     # --- Rebalances ---
@@ -135,8 +135,8 @@ class RebalanceHandling(ClientCore):
         group = self._in_group()
         wanted = self._positions() if offsets is None else {TopicPartition(*at): o for at, o in offsets.items()}
         group.committed.update(wanted)
-        told = _told(wanted)
-        return self._ask(lambda reply: CommitPositions(reply, told, int(timeout * 1000)), timeout, _nothing)
+        to_commit = _offsets_to_commit(wanted)
+        return self._ask(lambda reply: CommitPositions(reply, to_commit, int(timeout * 1000)), timeout, _nothing)
 
     def _committed(
         self, partitions: Sequence[tuple[str, int]], timeout: float
@@ -151,7 +151,7 @@ class RebalanceHandling(ClientCore):
         return self._group
 
 
-def _told(positions: Mapping[TopicPartition, int]) -> dict[tuple[str, int], tuple[int, str]]:
+def _offsets_to_commit(positions: Mapping[TopicPartition, int]) -> dict[tuple[str, int], tuple[int, str]]:
     return {at: (offset, "") for at, offset in positions.items()}
 
 

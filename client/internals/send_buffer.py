@@ -116,7 +116,7 @@ class SendBuffer:
             self._count += 1
             if self._watched and self._count < RUN:
                 return TAKEN
-            return self._call()
+            return self._needs_wake_up()
 
     def put_all(self, topic: str, index: int, rows: RecordColumns, *, reserved: bool = False) -> PutResult:
         """Put many records into the buffer: all, or none if there is not enough room. `reserved` means that `reserve`
@@ -136,7 +136,7 @@ class SendBuffer:
             run.tokens += rows.tokens
             run.sizes += rows.sizes
             self._count += len(rows.sizes)
-            return self._call()
+            return self._needs_wake_up()
 
     def drain(self, *, again: bool) -> list[SendRows]:
         """Take the next records, about as many as the I/O thread should handle in one turn. `again` means that the
@@ -179,7 +179,7 @@ class SendBuffer:
         runs.append(run)
         return run
 
-    def _call(self) -> PutResult:
+    def _needs_wake_up(self) -> PutResult:
         """Return whether the caller must wake the I/O thread for the records that it has put."""
         if not self._watched:
             self._watched = True

@@ -71,7 +71,7 @@ class Administered:
 
     def ask(self, request: AdminRequest) -> Message:
         """Return the reply without its offset, because a repeated answer has a later one."""
-        levels = LevelChanges(1, VoterSet({1: "c1"}), BrokerSessions(1_000, 100))
+        levels = LevelChanges(1, VoterSet(), BrokerSessions(1_000, 100))
         decision = dispatch_admin_request(self.image, request, Creations(self.image), levels, self.ctx)
         if decision.records:
             self.image.apply(decision.records, self.image.end)

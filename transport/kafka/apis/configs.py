@@ -42,7 +42,7 @@ from ..messages.describe_configs import (
 )
 from ..messages.incremental_alter_configs import IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse
 from ..request_context import RequestContext
-from .topics import SEEN_MS, said
+from .topics import SEEN_MS, kafka_error
 
 TIMEOUT_MS = 30_000
 """The timeout of these requests, which have no timeout field."""
@@ -85,7 +85,10 @@ def _described(
     result = DescribeConfigsResult(0, None, wanted.resource_type, wanted.resource_name)
     kind = KINDS.get(wanted.resource_type)
     if kind is None:
-        result.error_code, result.error_message = ErrorCode.INVALID_REQUEST, _no_kind(wanted.resource_type)
+        result.error_code, result.error_message = (
+            ErrorCode.INVALID_REQUEST,
+            _unknown_resource_type(wanted.resource_type),
+        )
         return result
     if kind == "topic" and (problem := name_problem(wanted.resource_name)) is not None:
         result.error_code, result.error_message = ErrorCode.INVALID_TOPIC_EXCEPTION, problem
@@ -115,15 +118,15 @@ def _listener_configs(context: RequestContext, broker: int) -> list[ConfigEntry]
     for name, (kind, doc) in LISTENER_CONFIGS.items():
         field = name.replace(".", "_")
         value, default = _text(getattr(context.listener.limits, field)), _text(getattr(_DEFAULTS, field))
-        entries.append(_fact(name, value, default, kind, doc))
+        entries.append(_read_only_entry(name, value, default, kind, doc))
     view = context.view
     state = view.image.brokers.get(broker)
     advertised = "" if state is None else ",".join(f"{name}://{place}" for name, place in state.listeners.items())
     doc = "The addresses that this broker gives to Kafka clients."
-    return [*entries, _fact("advertised.listeners", advertised, "", "string", doc)]
+    return [*entries, _read_only_entry("advertised.listeners", advertised, "", "string", doc)]
 
 
-def _fact(name: str, value: str, default: str, kind: str, doc: str) -> ConfigEntry:
+def _read_only_entry(name: str, value: str, default: str, kind: str, doc: str) -> ConfigEntry:
     source = ConfigSource.DEFAULT if value == default else ConfigSource.FILE
     synonyms = [ConfigSynonym(name, value, source)]
     if source is ConfigSource.FILE and default:
@@ -153,7 +156,7 @@ async def alter_configs(request: AlterConfigsRequest, context: RequestContext) -
     default.
     """
     changes = [
-        _Altered(wanted.resource_type, wanted.resource_name, [_set(config) for config in wanted.configs])
+        _ResourceChanges(wanted.resource_type, wanted.resource_name, [_set(config) for config in wanted.configs])
         for wanted in request.resources
     ]
     outcomes = await _alter(changes, request.validate_only, context, replace=True)
@@ -169,7 +172,7 @@ async def incremental_alter_configs(
     request: IncrementalAlterConfigsRequest, context: RequestContext
 ) -> IncrementalAlterConfigsResponse:
     changes = [
-        _Altered(wanted.resource_type, wanted.resource_name, [_change(config) for config in wanted.configs])
+        _ResourceChanges(wanted.resource_type, wanted.resource_name, [_change(config) for config in wanted.configs])
         for wanted in request.resources
     ]
     outcomes = await _alter(changes, request.validate_only, context, replace=False)
@@ -181,7 +184,7 @@ async def incremental_alter_configs(
     )
 
 
-class _Altered:
+class _ResourceChanges:
     """The requested changes of one resource. A change that is None is not possible."""
 
     def __init__(self, kind: int, name: str, changes: list[ConfigChange | None]) -> None:
@@ -196,7 +199,7 @@ class _Altered:
         if self.repeated:
             return ErrorCode.INVALID_REQUEST, "The resource is named twice in the request."
         if self.kind not in KINDS:
-            return ErrorCode.INVALID_REQUEST, _no_kind(self.kind)
+            return ErrorCode.INVALID_REQUEST, _unknown_resource_type(self.kind)
         if KINDS[self.kind] == "topic" and (problem := name_problem(self.name)):
             return (ErrorCode.INVALID_TOPIC_EXCEPTION if self.name else ErrorCode.INVALID_REQUEST), problem
         if self.impossible:
@@ -226,7 +229,7 @@ def _change(config: new.AlterableConfig) -> ConfigChange | None:
 
 
 async def _alter(
-    changes: list[_Altered], validate_only: bool, context: RequestContext, *, replace: bool
+    changes: list[_ResourceChanges], validate_only: bool, context: RequestContext, *, replace: bool
 ) -> list[tuple[ErrorCode, str | None]]:
     times = Counter((altered.kind, altered.name) for altered in changes)
     for altered in changes:
@@ -236,11 +239,11 @@ async def _alter(
     # Tools describe the configs right after the change, often at this broker.
     end = max((each.answer.offset for each in outcomes if isinstance(each.answer, AdminDone)), default=0)
     await context.until(lambda: context.view.image.end >= end, SEEN_MS)
-    told = dict(zip(map(id, asked), outcomes, strict=True))
-    return [altered.refusal or _outcome(told[id(altered)]) for altered in changes]
+    outcome_by_resource = dict(zip(map(id, asked), outcomes, strict=True))
+    return [altered.refusal or _outcome(outcome_by_resource[id(altered)]) for altered in changes]
 
 
-def _command(altered: _Altered, validate_only: bool, replace: bool) -> Callable[[object], ClientCommand]:
+def _command(altered: _ResourceChanges, validate_only: bool, replace: bool) -> Callable[[object], ClientCommand]:
     request = partial(
         AlterConfigs,
         kind=KINDS[altered.kind],
@@ -254,8 +257,8 @@ def _command(altered: _Altered, validate_only: bool, replace: bool) -> Callable[
 
 
 def _outcome(outcome: CommandOutcome) -> tuple[ErrorCode, str | None]:
-    return (ErrorCode.NONE, None) if outcome.failure is None else said(outcome.failure)
+    return (ErrorCode.NONE, None) if outcome.failure is None else kafka_error(outcome.failure)
 
 
-def _no_kind(kind: int) -> str:
+def _unknown_resource_type(kind: int) -> str:
     return f"Only topics (2) and brokers (4) have configs here, not resources of type {kind}."

@@ -10,7 +10,7 @@ from ....actors.messages.admin import RaiseLevel
 from ..gateway import forward
 from ..messages.update_features import UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse
 from ..request_context import RequestContext
-from .topics import SEEN_MS, said
+from .topics import SEEN_MS, kafka_error
 
 LEVEL_FEATURE = "barnabas.level"
 UPGRADE_TYPES = (1, 2, 3)  # upgrade, safe downgrade, unsafe downgrade; the last two also permit an upgrade
@@ -46,7 +46,7 @@ async def _raise_level(request: UpdateFeaturesRequest, context: RequestContext) 
     timeout_ms = max(request.timeout_ms, 0)
     [outcome] = await forward(context, [lambda token: AlterCluster(token, LEVEL_FEATURE, wanted, timeout_ms)])
     if outcome.failure is not None:
-        error, sentence = said(outcome.failure)
+        error, sentence = kafka_error(outcome.failure)
         # Kafka's clients take UNSUPPORTED_VERSION for the version of the request.
         return ErrorCode.INVALID_UPDATE_VERSION if error is ErrorCode.UNSUPPORTED_VERSION else error, sentence
     if not request.validate_only:

@@ -51,7 +51,7 @@ TRANSLATED_AT_ONCE = 64 << 10
 _MOVED = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 
 
-class _Wanted(NamedTuple):
+class _RequestedPartition(NamedTuple):
     """One requested partition: the error that prevents a read, or the number of its answer."""
 
     asked: FetchPartition
@@ -65,7 +65,7 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
     by_id = context.version >= IDS_FROM
     view = context.view
     parts: list[ConsumePartition] = []
-    wanted: list[list[_Wanted]] = []
+    wanted: list[list[_RequestedPartition]] = []
     failed = False
     offsets_topic: TopicId | None = None  # None: the request does not name `__consumer_offsets`
     for topic in request.topics:
@@ -73,15 +73,15 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
         unknown = ErrorCode.UNKNOWN_TOPIC_ID if by_id else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         if known is not None and known.name == GROUP_OFFSETS:
             offsets_topic = known.id
-        places: list[_Wanted] = []
+        places: list[_RequestedPartition] = []
         wanted.append(places)
         for asked in topic.partitions:
             if known is None or not 0 <= asked.partition < known.partitions:
                 error = unknown if known is None else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-                places.append(_Wanted(asked, error, -1))
+                places.append(_RequestedPartition(asked, error, -1))
                 failed = True
                 continue
-            places.append(_Wanted(asked, ErrorCode.NONE, len(parts)))
+            places.append(_RequestedPartition(asked, ErrorCode.NONE, len(parts)))
             partition = Partition(known.id, asked.partition)
             most = max(0, asked.partition_max_bytes)
             parts.append(ConsumePartition(partition, asked.current_leader_epoch, asked.fetch_offset, most))
@@ -128,7 +128,10 @@ async def _read_translated(asked: Consume, offsets_topic: TopicId, context: Requ
 
 
 def _response(
-    request: FetchRequest, wanted: list[list[_Wanted]], answers: list[ConsumedPartition], context: RequestContext
+    request: FetchRequest,
+    wanted: list[list[_RequestedPartition]],
+    answers: list[ConsumedPartition],
+    context: RequestContext,
 ) -> FetchResponse:
     leaders: dict[int, None] = {}
     hints = context.version >= HINTS_FROM

@@ -121,7 +121,9 @@ async def offset_fetch(request: OffsetFetchRequest, context: RequestContext) -> 
     if context.version < ERROR_FROM and group.error_code != ErrorCode.NONE:
         refused = OffsetFetchResponsePartitions(0, -1, error_code=group.error_code)
         group.topics = [_each(topic, refused) for topic in named or ()]
-    return OffsetFetchResponse(error_code=group.error_code, topics=[_old(topic) for topic in group.topics])
+    return OffsetFetchResponse(
+        error_code=group.error_code, topics=[_single_group_topic(topic) for topic in group.topics]
+    )
 
 
 async def _fetch(
@@ -189,7 +191,7 @@ def _each(topic: OffsetFetchRequestTopics, same: OffsetFetchResponsePartitions) 
     return OffsetFetchResponseTopics(topic.name, partitions)
 
 
-def _old(topic: OffsetFetchResponseTopics) -> OffsetFetchResponseTopic:
+def _single_group_topic(topic: OffsetFetchResponseTopics) -> OffsetFetchResponseTopic:
     """Convert a topic to the structure of the versions for a single group."""
     partitions = [
         OffsetFetchResponsePartition(

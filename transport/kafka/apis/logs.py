@@ -35,19 +35,19 @@ async def delete_records(request: DeleteRecordsRequest, context: RequestContext)
         for asked in topic.partitions:
             if known is not None and 0 <= asked.partition_index < known.partitions:
                 wanted[Partition(known.id, asked.partition_index)] = asked.offset
-    told: dict[Partition, DeletedPartition] = {}
+    by_partition: dict[Partition, DeletedPartition] = {}
     if wanted:
         partitions = [DeletePartition(partition, -1, offset) for partition, offset in wanted.items()]
         context.tell(BROKER, DeleteRecords(context.number, max(request.timeout_ms, 0), partitions))
-    while len(told) < len(wanted):
+    while len(by_partition) < len(wanted):
         answer = await context.answer(RecordsDeleted)
-        told.update((Partition(*deleted.partition), deleted) for deleted in answer.partitions)
+        by_partition.update((Partition(*deleted.partition), deleted) for deleted in answer.partitions)
 
     def result(name: str, index: int) -> DeleteRecordsPartitionResult:
         if name in INTERNAL_TOPICS:
             return DeleteRecordsPartitionResult(index, -1, ErrorCode.INVALID_TOPIC_EXCEPTION)
         known = view.topic(name)
-        deleted = None if known is None else told.get(Partition(known.id, index))
+        deleted = None if known is None else by_partition.get(Partition(known.id, index))
         if deleted is None:
             return DeleteRecordsPartitionResult(index, -1, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         start = deleted.log_start if deleted.error in (ErrorCode.NONE, ErrorCode.REQUEST_TIMED_OUT) else -1

@@ -64,7 +64,7 @@ CREATION_MS = 1_000
 async def metadata(request: MetadataRequest, context: RequestContext) -> MetadataResponse:
     view = context.view
     if request.topics is None or (context.version == 0 and not request.topics):
-        await _settled(view.image.topics.values(), context)
+        await _await_settled_leaders(view.image.topics.values(), context)
         every = map(view.topic, sorted(view.image.topic_ids))
         topics = await context.in_slices(_known(context, topic) for topic in every if topic is not None)
     elif context.version < IDS_FROM and any(one.name is None or one.topic_id != NO_UUID for one in request.topics):
@@ -74,7 +74,7 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
         request.topics = list({(wanted.name, wanted.topic_id): wanted for wanted in request.topics}.values())
         refusals = await _create_missing(request, context)
         named = [_found(view, wanted) for wanted in request.topics]
-        await _settled([topic for topic in named if topic is not None], context)
+        await _await_settled_leaders([topic for topic in named if topic is not None], context)
         topics = await context.in_slices(_topic(context, wanted, refusals) for wanted in request.topics)
     places = context.listener.failed_brokers.listed(context.listener.now)
     response = MetadataResponse(
@@ -107,7 +107,7 @@ async def describe_cluster(request: DescribeClusterRequest, context: RequestCont
     return response
 
 
-async def _settled(topics: Iterable[TopicState], context: RequestContext) -> None:
+async def _await_settled_leaders(topics: Iterable[TopicState], context: RequestContext) -> None:
     """Wait while one of these topics has a leader that may have failed."""
     listener = context.listener
     doubted = listener.failed_brokers.doubted(listener.now)
@@ -129,17 +129,17 @@ async def _create_missing(request: MetadataRequest, context: RequestContext) -> 
     wanted = [name for name in missing if not name_problem(name) and name not in INTERNAL_TOPICS]
     refusals.update(dict.fromkeys(wanted, ErrorCode.LEADER_NOT_AVAILABLE))
     making = wanted[:CREATED_AT_ONCE]
-    outcomes = await forward(context, [partial(_make, name) for name in making])
+    outcomes = await forward(context, [partial(_create_command, name) for name in making])
     for name, outcome in zip(making, outcomes, strict=True):
-        refusals[name] = _why_not(outcome)
+        refusals[name] = _creation_error(outcome)
     return refusals
 
 
-def _make(name: str, token: object) -> ClientCommand:
+def _create_command(name: str, token: object) -> ClientCommand:
     return AlterCluster(token, name, partial(CreateTopic, name=name, automatic=True), CREATION_MS, partitions=1)
 
 
-def _why_not(outcome: CommandOutcome) -> ErrorCode:
+def _creation_error(outcome: CommandOutcome) -> ErrorCode:
     """Return the error for a topic that does not exist yet in this broker's metadata. If it was created, now or by
     another client, the error is retriable.
     """

@@ -54,7 +54,7 @@ async def list_offsets(request: ListOffsetsRequest, context: RequestContext) -> 
                 place.error_code = ErrorCode.INVALID_REQUEST
             elif known is None or not 0 <= asked.partition_index < known.partitions:
                 place.error_code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-            elif not _speakable(asked, context.version):
+            elif not _version_allows(asked, context.version):
                 place.error_code = ErrorCode.UNSUPPORTED_VERSION
             elif asked.timestamp != LATEST_TIERED:  # there is no tiered storage, so the offset is -1
                 partition = Partition(known.id, asked.partition_index)
@@ -71,7 +71,7 @@ async def list_offsets(request: ListOffsetsRequest, context: RequestContext) -> 
     return ListOffsetsResponse(topics=topics)
 
 
-def _speakable(asked: ListOffsetsPartition, version: int) -> bool:
+def _version_allows(asked: ListOffsetsPartition, version: int) -> bool:
     """Whether this version of the request allows the timestamp."""
     return asked.timestamp >= LATEST_TIERED and version >= _SINCE.get(asked.timestamp, 0)
 

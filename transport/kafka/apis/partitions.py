@@ -45,7 +45,7 @@ from ..messages.list_partition_reassignments import (
     OngoingTopicReassignment,
 )
 from ..request_context import BROKER, RequestContext
-from .topics import NAMED_TWICE, said
+from .topics import NAMED_TWICE, kafka_error
 
 PREFERRED, UNCLEAN = 0, 1
 """The election types. An unclean election also allows replicas outside of the ISR as leaders."""
@@ -57,14 +57,16 @@ async def create_partitions(request: CreatePartitionsRequest, context: RequestCo
     times = Counter(topic.name for topic in request.topics)
     results = [CreatePartitionsTopicResult(name, *NAMED_TWICE) for name in times if times[name] > 1]
     growing = [topic for topic in request.topics if times[topic.name] == 1]
-    outcomes = await forward(context, [partial(_grow, topic, request) for topic in growing])
+    outcomes = await forward(context, [partial(_create_partitions_command, topic, request) for topic in growing])
     for topic, outcome in zip(growing, outcomes, strict=True):
-        error, sentence = (ErrorCode.NONE, None) if outcome.failure is None else said(outcome.failure)
+        error, sentence = (ErrorCode.NONE, None) if outcome.failure is None else kafka_error(outcome.failure)
         results.append(CreatePartitionsTopicResult(topic.name, error, sentence))
     return CreatePartitionsResponse(results=results)
 
 
-def _grow(topic: CreatePartitionsTopic, request: CreatePartitionsRequest, token: object) -> ClientCommand:
+def _create_partitions_command(
+    topic: CreatePartitionsTopic, request: CreatePartitionsRequest, token: object
+) -> ClientCommand:
     wanted = partial(
         CreatePartitions,
         name=topic.name,
@@ -86,14 +88,16 @@ async def elect_leaders(request: ElectLeadersRequest, context: RequestContext) -
     named = request.topic_partitions
     places = None if named is None else [(t.topic, index) for t in named for index in t.partitions]
     wanted = partial(ElectLeaders, partitions=places, unclean=request.election_type == UNCLEAN)
-    [outcome] = await forward(context, [lambda token: _ask("leaders", wanted, request.timeout_ms, token)])
+    [outcome] = await forward(
+        context, [lambda token: _partitions_command("leaders", wanted, request.timeout_ms, token)]
+    )
     if outcome.failure is not None:
-        return _no_election(request, *said(outcome.failure))
-    told = _outcomes(outcome)
+        return _no_election(request, *kafka_error(outcome.failure))
+    by_partition = _outcomes(outcome)
     topics = sorted(context.view.image.topic_ids) if named is None else [topic.topic for topic in named]
     results: dict[str, list[PartitionResult]] = {topic: [] for topic in topics}
-    for topic, index in places or told:
-        results.setdefault(topic, []).append(PartitionResult(index, *told[topic, index]))
+    for topic, index in places or by_partition:
+        results.setdefault(topic, []).append(PartitionResult(index, *by_partition[topic, index]))
     return ElectLeadersResponse(
         replica_election_results=[ReplicaElectionResult(topic, found) for topic, found in results.items()]
     )
@@ -117,16 +121,18 @@ async def alter_partition_reassignments(
         for asked in topic.partitions
     ]
     wanted = partial(Reassign, targets=targets)
-    [outcome] = await forward(context, [lambda token: _ask("replicas", wanted, request.timeout_ms, token)])
+    [outcome] = await forward(
+        context, [lambda token: _partitions_command("replicas", wanted, request.timeout_ms, token)]
+    )
     if outcome.failure is not None:
-        error, sentence = said(outcome.failure)
+        error, sentence = kafka_error(outcome.failure)
         return AlterPartitionReassignmentsResponse(error_code=error, error_message=sentence)
-    told = _outcomes(outcome)
+    by_partition = _outcomes(outcome)
     responses = [
         ReassignableTopicResponse(
             topic.name,
             [
-                ReassignablePartitionResponse(asked.partition_index, *told[topic.name, asked.partition_index])
+                ReassignablePartitionResponse(asked.partition_index, *by_partition[topic.name, asked.partition_index])
                 for asked in topic.partitions
             ],
         )
@@ -135,7 +141,9 @@ async def alter_partition_reassignments(
     return AlterPartitionReassignmentsResponse(error_message=None, responses=responses)
 
 
-def _ask(of: str, wanted: partial[ElectLeaders] | partial[Reassign], timeout_ms: int, token: object) -> ClientCommand:
+def _partitions_command(
+    of: str, wanted: partial[ElectLeaders] | partial[Reassign], timeout_ms: int, token: object
+) -> ClientCommand:
     return AlterCluster(token, of, wanted, max(timeout_ms, 0))
 
 

@@ -75,8 +75,8 @@ async def produce(request: ProduceRequest, context: RequestContext) -> ProduceRe
         for at in range(0, len(every), BATCHES_PER_TURN):
             some = every[at : at + BATCHES_PER_TURN]
             context.tell(BROKER, Produce(context.number, acks, request.timeout_ms, some, kafka_client=True))
-        told = await _told(context, len(batches))
-        answers.update((place, told[batch.partition]) for place, batch in batches.items())
+        produced = await _await_answers(context, len(batches))
+        answers.update((place, produced[batch.partition]) for place, batch in batches.items())
     response = respond(request, batches, answers, context)
     if request.acks == 0:
         _check_unanswered(answers)
@@ -89,13 +89,13 @@ def _overtakes(refused: RefusedBatches[tuple[str, int]], place: tuple[str, int],
     return len(records) >= HEADER_SIZE and refused.holds_back(place, parse_header(records), now)
 
 
-async def _told(context: RequestContext, count: int) -> dict[Partition, ProducedBatch]:
+async def _await_answers(context: RequestContext, count: int) -> dict[Partition, ProducedBatch]:
     """Await the broker's answers to `count` batches. It answers each batch as soon as possible."""
-    told: dict[Partition, ProducedBatch] = {}
-    while len(told) < count:
+    produced: dict[Partition, ProducedBatch] = {}
+    while len(produced) < count:
         answer = await context.answer(Produced)
-        told.update((Partition(*batch.partition), batch) for batch in answer.batches)
-    return told
+        produced.update((Partition(*batch.partition), batch) for batch in answer.batches)
+    return produced
 
 
 def _refusal(request: ProduceRequest, topic: TopicProduceData, data: PartitionProduceData, version: int) -> ErrorCode:

@@ -41,8 +41,8 @@ async def create_topics(request: CreateTopicsRequest, context: RequestContext) -
     times = Counter(topic.name for topic in request.topics)
     results = {topic.name: _refused(topic, times[topic.name]) for topic in request.topics}
     making = [topic for topic in request.topics if results[topic.name] is None]
-    outcomes = await forward(context, [partial(_make, topic, request) for topic in making])
-    made = await context.in_slices(map(partial(_made, context.view), making, outcomes))
+    outcomes = await forward(context, [partial(_create_command, topic, request) for topic in making])
+    made = await context.in_slices(map(partial(_creation_result, context.view), making, outcomes))
     results.update((result.name, result) for result in made)
     return CreateTopicsResponse(topics=[result for result in results.values() if result is not None])
 
@@ -50,22 +50,22 @@ async def create_topics(request: CreateTopicsRequest, context: RequestContext) -
 def _refused(topic: CreatableTopic, times: int) -> CreatableTopicResult | None:
     """Return an error for a request that is invalid by itself. None means that the controller decides."""
     if times > 1:
-        return _no(topic.name, *NAMED_TWICE)
+        return _error_result(topic.name, *NAMED_TWICE)
     nameless = next((config.name for config in topic.configs if config.value is None), None)
     if nameless is not None:
-        return _no(topic.name, ErrorCode.INVALID_CONFIG, f"{nameless} has no value.")
+        return _error_result(topic.name, ErrorCode.INVALID_CONFIG, f"{nameless} has no value.")
     if not topic.assignments:
         return None
     if topic.num_partitions != -1 or topic.replication_factor != -1:
         reason = "Replicas are assigned by hand, so partitions and replication factor must both be -1."
-        return _no(topic.name, ErrorCode.INVALID_REQUEST, reason)
+        return _error_result(topic.name, ErrorCode.INVALID_REQUEST, reason)
     if sorted(given.partition_index for given in topic.assignments) != [*range(len(topic.assignments))]:
         reason = "Replicas that are assigned by hand are those of partitions 0, 1 and so on, each of them once."
-        return _no(topic.name, ErrorCode.INVALID_REPLICA_ASSIGNMENT, reason)
+        return _error_result(topic.name, ErrorCode.INVALID_REPLICA_ASSIGNMENT, reason)
     return None
 
 
-def _make(topic: CreatableTopic, request: CreateTopicsRequest, token: object) -> ClientCommand:
+def _create_command(topic: CreatableTopic, request: CreateTopicsRequest, token: object) -> ClientCommand:
     by_hand = sorted((given.partition_index, given.broker_ids) for given in topic.assignments)
     wanted = partial(
         CreateTopic,
@@ -81,10 +81,10 @@ def _make(topic: CreatableTopic, request: CreateTopicsRequest, token: object) ->
     return AlterCluster(token, topic.name, wanted, max(request.timeout_ms, 0), led)
 
 
-def _made(view: MetadataView, topic: CreatableTopic, outcome: CommandOutcome) -> CreatableTopicResult:
+def _creation_result(view: MetadataView, topic: CreatableTopic, outcome: CommandOutcome) -> CreatableTopicResult:
     """Describe the topic from the request, because after a validation it does not exist (KIP-525)."""
     if outcome.failure is not None:
-        return _no(topic.name, *said(outcome.failure))
+        return _error_result(topic.name, *kafka_error(outcome.failure))
     assert isinstance(outcome.answer, AdminDone), "the controller answers CreateTopic with AdminDone"
     defaults = view.image.defaults
     assert defaults is not None, "the controller writes the defaults before it registers a broker"
@@ -106,7 +106,7 @@ def _configs(topic: CreatableTopic) -> dict[str, str]:
     return {config.name: config.value or "" for config in topic.configs}
 
 
-def _no(name: str, error: ErrorCode, sentence: str) -> CreatableTopicResult:
+def _error_result(name: str, error: ErrorCode, sentence: str) -> CreatableTopicResult:
     return CreatableTopicResult(name, error_code=error, error_message=sentence)
 
 
@@ -118,7 +118,7 @@ async def delete_topics(request: DeleteTopicsRequest, context: RequestContext) -
     outcomes = await _delete([result.name or "" for result in dropping], request.timeout_ms, context)
     for result, outcome in zip(dropping, outcomes, strict=True):
         if isinstance(outcome, Failure):
-            result.error_code, result.error_message = said(outcome)
+            result.error_code, result.error_message = kafka_error(outcome)
         elif context.version >= 6:
             result.topic_id = uuid_of(outcome)
     gone = {outcome for outcome in outcomes if not isinstance(outcome, Failure)}
@@ -156,7 +156,9 @@ async def _delete(names: list[str], timeout_ms: int, context: RequestContext) ->
     """
     known = [topic for name in names if name not in INTERNAL_TOPICS and (topic := context.view.topic(name))]
     groups = [known[at : at + DELETED_AT_ONCE] for at in range(0, len(known), DELETED_AT_ONCE)]
-    together = await forward(context, [partial(_drop_all, [t.id for t in group], timeout_ms) for group in groups])
+    together = await forward(
+        context, [partial(_delete_all_command, [t.id for t in group], timeout_ms) for group in groups]
+    )
     outcomes: dict[str, TopicId | Failure] = {
         topic.name: outcome.failure or topic.id
         for group, outcome in zip(groups, together, strict=True)
@@ -164,7 +166,7 @@ async def _delete(names: list[str], timeout_ms: int, context: RequestContext) ->
         for topic in group
     }
     rest = [name for name in names if name not in outcomes]
-    alone = await forward(context, [partial(_drop, name, timeout_ms) for name in rest])
+    alone = await forward(context, [partial(_delete_command, name, timeout_ms) for name in rest])
     outcomes.update((name, outcome.failure or _topic_id(outcome)) for name, outcome in zip(rest, alone, strict=True))
     return [outcomes[name] for name in names]
 
@@ -174,15 +176,15 @@ def _topic_id(outcome: CommandOutcome) -> TopicId:
     return outcome.answer.topic_id
 
 
-def _drop_all(topics: list[TopicId], timeout_ms: int, token: object) -> ClientCommand:
+def _delete_all_command(topics: list[TopicId], timeout_ms: int, token: object) -> ClientCommand:
     return AlterCluster(token, "the topic", partial(DeleteTopics, topics=topics), max(timeout_ms, 0))
 
 
-def _drop(name: str, timeout_ms: int, token: object) -> ClientCommand:
+def _delete_command(name: str, timeout_ms: int, token: object) -> ClientCommand:
     return AlterCluster(token, name, partial(DeleteTopic, name=name), max(timeout_ms, 0))
 
 
-def said(failure: Failure) -> tuple[ErrorCode, str]:
+def kafka_error(failure: Failure) -> tuple[ErrorCode, str]:
     """Return Kafka's error code and the message for a failed command."""
     if failure.error is not ErrorCode.NONE:
         return failure.error, failure.sentence
