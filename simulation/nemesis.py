@@ -24,9 +24,8 @@ from ..actors.broker.broker import Broker
 from ..actors.kernel import Address, Event
 from ..storage.disk.memory import Killed, MemoryDisk
 from ..storage.disk.memory_tree import DiskSnapshot
-from .fault import Fault, When
+from .fault import MOVES, Fault, When
 from .fault_budget import Budget
-from .moves import MOVES
 from .network import HostileNetwork
 from .swarm import Swarm
 from .world import Clock, Host, Micros, NullObserver, World

@@ -29,9 +29,9 @@ from ..storage.disk.memory import Killed
 from . import beyond_budget as beyond
 from .analysis import analyse
 from .beyond_budget import BeyondChecker
+from .cluster_budget import LEAST_WORK, ClusterBudget
 from .convergence import L1_S, L2_S, L3_S, Convergence, leavers, quiet_restarts, somebody_leaves
 from .fault import Fault
-from .fault_budget import LEAST_WORK, ClusterBudget
 from .history import Op
 from .invariants.check_quorum import CheckQuorumChecker
 from .invariants.clients import ClientsChecker
@@ -48,7 +48,8 @@ from .oracle import Oracle, Violation
 from .registry import WORKLOADS, families
 from .report import Report
 from .schedule import Schedule, Step
-from .swarm import Shape, Swarm, draw
+from .swarm import Shape, Swarm
+from .swarm_draw import draw
 from .watchdog import SLOWEST, BoundedWorld, TooSlow, Watchdog
 from .workload import Command, Settings
 from .workloads.log import LogWorkload
@@ -87,7 +88,7 @@ class Options(msgspec.Struct, frozen=True):
 
     shape: Shape | None = None  # None: three nodes, and random numbers of topics, clients and so on
     clusters: bool = False  # the numbers of brokers and controllers are random too
-    intense: bool = False  # a small cluster under constant load, mostly with the fault sequences of `swarm.PLOTS`
+    intense: bool = False  # a small cluster under constant load, mostly with the fault sequences of `swarm_draw.PLOTS`
     beyond: bool = False  # some seeds have more faults than the cluster must survive
     faults: bool = True
     weights: dict[str, float] | None = None  # replaces the random choice of faults

@@ -6,13 +6,9 @@ restarts.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ..fault import Draws, Fault, Micros, move
+from ..nemesis import Nemesis
 from ..world import EPOCH_WALL_MS, Clock
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 

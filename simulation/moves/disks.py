@@ -4,8 +4,6 @@ error.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.broker.log_directories import key_of
 from ...actors.broker.writes import RESERVE_BYTES
 from ...storage.checkpoint import RECOVERY_POINTS, read_offsets
@@ -14,10 +12,8 @@ from ...storage.disk.memory import MemoryDisk
 from ...storage.records.batch import InvalidBatch, iter_headers
 from ..fault import Draws, Fault, Micros, move, seconds
 from ..fault_budget import METADATA
+from ..nemesis import Nemesis
 from ..state_views import DurableReader
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 
 class SlowDisk(Fault, frozen=True):

@@ -7,15 +7,11 @@ the existing seeds.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.events.controller import BrokerFencedEvent
 from ..fault import Draws, Fault, Micros, When, move
+from ..nemesis import Nemesis
 from .ordered_faults import SESSION_US, _between, _rot, _scene
 from .processes import Crash, PowerLoss
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 
 @move

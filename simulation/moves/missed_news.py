@@ -8,17 +8,13 @@ of an actor (`When`).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.events.broker import BecameLeader, Truncated
 from ..fault import Draws, When, move
+from ..nemesis import Nemesis
 from ..network import both_ways
 from .network import Clog, Cut
 from .ordered_faults import SESSION_US, _apart, _between, _scene, _servers
 from .processes import Crash, Pause, PowerLoss
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 
 @move

@@ -6,13 +6,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from ..fault import Draws, Fault, Micros, move, seconds
+from ..nemesis import Nemesis
 from ..network import Link, both_ways
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 
 class Cut(Fault, frozen=True):

@@ -9,18 +9,16 @@ the implementation, and a correct cluster survives all of them.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ...actors.broker.writes import RESERVE_BYTES
 from ..fault import Draws, Fault, Micros, move
+from ..nemesis import Nemesis
 from ..network import Link, both_ways
 from .disks import DiskFull
 from .network import Cut
 from .processes import Crash, PowerLoss
 from .storage_corruption import BitRot, guarded
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 SESSION_US = 3_000_000
 """After this time without heartbeats, the controller fences a broker."""

@@ -6,14 +6,10 @@ decides which unflushed data survives. So this choice does not depend on earlier
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.broker.broker import Stop
 from ...storage.disk.memory import MemoryDisk
 from ..fault import Draws, Fault, Micros, move, seconds
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
+from ..nemesis import Nemesis
 
 STAGGER_US = (0, 0, 100_000, 2_000_000)
 """If several processes die, they die at the same time, or one after the other within one of these times."""

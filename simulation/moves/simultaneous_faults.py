@@ -11,15 +11,12 @@ These moves ask the oracle for the current leaders. They do not depend on the im
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from ..fault import Draws, Fault, Micros, move
+from ..nemesis import Nemesis
 from ..network import both_ways
 from .network import Clog, Cut
 from .processes import Crash, Pause, PowerLoss
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 Blow = Callable[["Nemesis", str, list[str]], Fault]
 

@@ -17,18 +17,16 @@ batch with another one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...storage.disk.memory import MemoryDisk
 from ...storage.disk.memory_tree import DiskSnapshot
 from ...storage.log.recovery import COMPACTION
 from ...storage.records.batch import InvalidBatch, iter_headers
 from ..fault import Draws, Fault, Micros, move, seconds
+from ..nemesis import Nemesis
 from .disks import below_recovery_point, files
 from .processes import Crash, PowerLoss
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
 
 SECTOR = 512
 LOGS = (".log", ".swap", ".cleaned")

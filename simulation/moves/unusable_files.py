@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.broker.log_directories import key_of
 from ...storage.disk.memory import Refusable
 from ..fault import Draws, Fault, Micros, move, seconds
-
-if TYPE_CHECKING:
-    from ..nemesis import Nemesis
+from ..nemesis import Nemesis
 
 OPERATIONS: tuple[Refusable, ...] = ("create", "read", "truncate", "replace", "delete", "rename", "flush")
 

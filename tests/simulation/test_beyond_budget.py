@@ -6,12 +6,13 @@ import pytest
 
 from barnabas.simulation import swarm
 from barnabas.simulation.beyond_budget import BeyondChecker, missing, settle
-from barnabas.simulation.fault_budget import LEAST_WORK
+from barnabas.simulation.cluster_budget import LEAST_WORK
 from barnabas.simulation.history import Op
 from barnabas.simulation.moves.storage_corruption import BitRot, LyingDisk
 from barnabas.simulation.run import Options, Simulation, simulate
 from barnabas.simulation.schedule import Step
-from barnabas.simulation.swarm import SPOILING, Shape
+from barnabas.simulation.swarm import Shape
+from barnabas.simulation.swarm_draw import SPOILING
 from support.seeds import seeds
 
 

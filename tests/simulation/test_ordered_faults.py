@@ -11,13 +11,13 @@ import pytest
 from msgspec.structs import replace
 
 from barnabas.actors.events.broker import BecameLeader, LogCompacted
+from barnabas.simulation.cluster_budget import _spares
 from barnabas.simulation.fault import MOVES, Draws, Fault, When
-from barnabas.simulation.fault_budget import _spares
 from barnabas.simulation.moves.network import Cut
 from barnabas.simulation.moves.processes import Crash
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.scenarios.replication import APART, ScenarioStage
-from barnabas.simulation.swarm import HUNTS, PLOTS, ROTTEN, THREE, draw
+from barnabas.simulation.swarm_draw import HUNTS, PLOTS, ROTTEN, THREE, draw
 from barnabas.simulation.world import World
 
 

@@ -32,7 +32,8 @@ from barnabas.simulation.invariants.quorum import QuorumChecker
 from barnabas.simulation.nemesis import Nemesis
 from barnabas.simulation.network import HostileNetwork
 from barnabas.simulation.oracle import Oracle, Violation
-from barnabas.simulation.swarm import Shape, draw
+from barnabas.simulation.swarm import Shape
+from barnabas.simulation.swarm_draw import draw
 from barnabas.simulation.world import Boot, World
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.settings import LogSettings

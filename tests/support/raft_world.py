@@ -17,7 +17,8 @@ from barnabas.simulation.nemesis import Nemesis
 from barnabas.simulation.network import HostileNetwork
 from barnabas.simulation.oracle import Oracle, Violation
 from barnabas.simulation.state_views import raft_of
-from barnabas.simulation.swarm import Shape, Swarm, draw
+from barnabas.simulation.swarm import Shape, Swarm
+from barnabas.simulation.swarm_draw import draw
 from barnabas.simulation.world import Boot, World
 from barnabas.storage.disk.interface import Generation
 from barnabas.storage.disk.memory import MemoryDisk
