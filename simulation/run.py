@@ -88,7 +88,7 @@ class Options(msgspec.Struct, frozen=True):
 
     shape: Shape | None = None  # None: three nodes, and random numbers of topics, clients and so on
     clusters: bool = False  # the numbers of brokers and controllers are random too
-    intense: bool = False  # a small cluster under constant load, mostly with the fault sequences of `swarm_draw.PLOTS`
+    intense: bool = False  # a small cluster under constant load, mostly with the faults of `swarm_draw.SEQUENCES`
     beyond: bool = False  # some seeds have more faults than the cluster must survive
     faults: bool = True
     weights: dict[str, float] | None = None  # replaces the random choice of faults

@@ -23,33 +23,81 @@ SURE = (
     ("crash", "crash_many", "stop_long"),
     ("power_loss", "power_loss_many", "power_loss_all"),
     ("cut", "cut_one_way", "isolate", "island"),
-    ("siege", "besieged_leaders"),
+    ("partition_fault_burst", "cascading_leader_crashes"),
 )
 """Each run includes at least one fault of each of these groups."""
 
 SPOILING = ("bit_rot", "lost_write", "lying_disk", "older_disk", "wiped_disk")
 """Runs with more faults than the cluster must survive also include one of these."""
 
-HUNTS = ("rotten_last",)
+INTENSE_ONLY = ("corrupt_last_replica",)
 """Fault sequences that only intense runs use (`moves.intense`)."""
 
-ROTTEN = frozenset(("rotten_first", "rotten_last"))
+CORRUPTING = frozenset(("corrupt_first_to_restart", "corrupt_last_replica"))
 """Fault sequences that corrupt a log. They need a cluster that survives a damaged disk, and controllers that keep
 running when all brokers are down.
 """
 
-THREE = frozenset(("orphans", "uneven", "quiet_terms", "seesaw"))
+NEED_THREE_REPLICAS = frozenset(
+    ("failover_with_split_followers", "lagging_follower_failover", "idle_elections", "flapping_leaders")
+)
 """Fault sequences that need three replicas."""
 
-OFTEN = {"quiet_terms": 2, "uneven": 4, "seesaw": 3, "left_behind": 2, "uninformed": 2, "exile": 2}
+OFTEN = {
+    "idle_elections": 2,
+    "lagging_follower_failover": 4,
+    "flapping_leaders": 3,
+    "follower_then_leader_crash": 2,
+    "stale_metadata": 2,
+    "leader_cut_with_clients": 2,
+}
 """Fault sequences that rarely trigger a bug. Intense runs choose them more often, by these factors."""
 
-PLOTS = (
-    "comeback", "exile", "orphans", "left_behind", "quiet_terms", "seesaw", "last_standing", "blackout",
-    "alone_in_charge", "rotten_first", "no_room", "uninformed", "uneven", "in_company", "second_thoughts", "old_news",
-    "long_absence", *HUNTS,
-)  # fmt: skip
+SEQUENCES = (
+    "leader_rejoins",
+    "leader_cut_with_clients",
+    "failover_with_split_followers",
+    "follower_then_leader_crash",
+    "idle_elections",
+    "flapping_leaders",
+    "last_replica_power_loss",
+    "mass_session_expiry",
+    "controller_cut_from_quorum",
+    "corrupt_first_to_restart",
+    "flapping_disk_full",
+    "stale_metadata",
+    "lagging_follower_failover",
+    "leader_cut_from_followers",
+    "crash_in_truncation",
+    "delayed_leader_messages",
+    "long_follower_outage",
+    *INTENSE_ONLY,
+)
 """All fault sequences. An intense run uses one or a few of them."""
+
+STREAM_NAMES = {
+    "corrupt_first_to_restart": "rotten_first",
+    "stale_metadata": "uninformed",
+    "lagging_follower_failover": "uneven",
+    "leader_cut_from_followers": "in_company",
+    "crash_in_truncation": "second_thoughts",
+    "delayed_leader_messages": "old_news",
+    "long_follower_outage": "long_absence",
+    "leader_rejoins": "comeback",
+    "leader_cut_with_clients": "exile",
+    "failover_with_split_followers": "orphans",
+    "follower_then_leader_crash": "left_behind",
+    "idle_elections": "quiet_terms",
+    "flapping_leaders": "seesaw",
+    "last_replica_power_loss": "last_standing",
+    "mass_session_expiry": "blackout",
+    "controller_cut_from_quorum": "alone_in_charge",
+    "flapping_disk_full": "no_room",
+    "partition_fault_burst": "siege",
+    "cascading_leader_crashes": "besieged_leaders",
+    "broker_cut_from_controllers": "ungoverned",
+}
+"""The random numbers of a move follow from its name. These use their former names, so seeds keep their runs."""
 
 
 def _maybe(random: Random, high: float) -> float:
@@ -77,7 +125,7 @@ def draw(
     """
     further = beyond and streams.random("swarm/beyond").random() < BEYOND
     spans = _spans(streams.random("swarm/spans"))
-    weights = _plotted(streams) if intense else _weights(streams, (*SURE, SPOILING) if further else SURE)
+    weights = _intense_weights(streams) if intense else _weights(streams, (*SURE, SPOILING) if further else SURE)
     if shape is None:
         of = streams.random("swarm/shape")
         shape = _fit(_small(of), weights) if intense else _shape(of, clusters=clusters)
@@ -147,10 +195,10 @@ def _small(random: Random) -> Shape:
 
 def _fit(shape: Shape, weights: dict[str, float]) -> Shape:
     """Adapt the cluster of an intense run, so that its fault sequences are possible."""
-    rotten = not ROTTEN.isdisjoint(weights)
-    if rotten or not THREE.isdisjoint(weights):
+    corrupting = not CORRUPTING.isdisjoint(weights)
+    if corrupting or not NEED_THREE_REPLICAS.isdisjoint(weights):
         shape = msgspec.structs.replace(shape, brokers=max(3, shape.brokers), replication=3)
-    return msgspec.structs.replace(shape, combined=False, min_insync=2, durability="fsync") if rotten else shape
+    return msgspec.structs.replace(shape, combined=False, min_insync=2, durability="fsync") if corrupting else shape
 
 
 def _cluster(random: Random) -> tuple[bool, int, int]:
@@ -220,29 +268,30 @@ def _weights(streams: Streams, sure: Sequence[Sequence[str]]) -> dict[str, float
     """
     weights = {}
     for name in MOVES:
-        if name in HUNTS:
+        if name in INTENSE_ONLY:
             continue
-        random = streams.random(f"swarm/move/{name}")
+        random = streams.random(f"swarm/move/{STREAM_NAMES.get(name, name)}")
         if random.random() < 0.5:
             weights[name] = random.uniform(0.2, 1.0)
     for group in sure:
         if not any(name in weights for name in group):
-            weights[streams.random(f"swarm/sure/{group[0]}").choice(group)] = 1.0
+            stream = STREAM_NAMES.get(group[0], group[0])
+            weights[streams.random(f"swarm/sure/{stream}").choice(group)] = 1.0
     return weights
 
 
-def _plotted(streams: Streams) -> dict[str, float]:
+def _intense_weights(streams: Streams) -> dict[str, float]:
     """Choose the moves of an intense run: only one fault sequence, or a few sequences together with some other moves.
 
     A sequence takes seconds. It is rarely completed if other faults begin in the meantime.
     """
     random = streams.random("swarm/plots")
     if random.random() < 0.7:
-        return {random.choices(PLOTS, [OFTEN.get(name, 1) for name in PLOTS])[0]: 1.0}
-    plots = random.sample(PLOTS, random.choice((2, 3, 4)))
-    others = {name: weight / 4 for name, weight in _weights(streams, SURE).items() if name not in PLOTS}
+        return {random.choices(SEQUENCES, [OFTEN.get(name, 1) for name in SEQUENCES])[0]: 1.0}
+    sequences = random.sample(SEQUENCES, random.choice((2, 3, 4)))
+    others = {name: weight / 4 for name, weight in _weights(streams, SURE).items() if name not in SEQUENCES}
     share = sum(others.values())
-    return {**others, **{name: 4 * share / len(plots) for name in plots}}
+    return {**others, **{name: 4 * share / len(sequences) for name in sequences}}
 
 
 def _spans(random: Random) -> dict[str, int]:

@@ -15,7 +15,7 @@ from .processes import Crash, PowerLoss
 
 
 @move
-def rotten_last(nemesis: Nemesis) -> Draws:
+def corrupt_last_replica(nemesis: Nemesis) -> Draws:
     """All replicas except one die. When the controller has fenced them, part of the last replica's log becomes corrupt.
     This replica dies too, and restarts before the others.
     """

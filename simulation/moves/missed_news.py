@@ -18,14 +18,14 @@ from .processes import Crash, Pause, PowerLoss
 
 
 @move
-def uninformed(nemesis: Nemesis) -> Draws:
+def stale_metadata(nemesis: Nemesis) -> Draws:
     """A replica gets no messages from the controllers for some time, but the controllers get its messages. Meanwhile
     another replica becomes the leader for a short time, or another replica restarts.
     """
     for leader, heirs in _scene(nemesis):
         deaf = leader if len(heirs) < 2 or nemesis.random.random() < 0.4 else heirs[-1]
         links = [(name, deaf) for name in nemesis.budget.controllers() if name != deaf]
-        yield 0, _apart(f"uninformed {deaf}", links, _between(nemesis, 2, 5))
+        yield 0, _apart(f"stale_metadata {deaf}", links, _between(nemesis, 2, 5))
         at = _between(nemesis, 0.05, 0.5)
         if deaf == leader:
             down = _between(nemesis, 0.02, 0.3)
@@ -41,7 +41,7 @@ def uninformed(nemesis: Nemesis) -> Draws:
 
 
 @move
-def uneven(nemesis: Nemesis) -> Draws:
+def lagging_follower_failover(nemesis: Nemesis) -> Draws:
     """The leader's messages do not reach one of its two followers. The clients stop writing, and the leader dies. The
     next leader may have fewer records than the other follower, and at first these two cannot communicate.
     """
@@ -50,27 +50,27 @@ def uneven(nemesis: Nemesis) -> Draws:
         ahead = [name for name in heirs if name != behind]
         apart = _between(nemesis, 0.01, 0.2)
         silence = _between(nemesis, 0.4, 1.2) if nemesis.random.random() < 0.7 else 0
-        yield 0, _apart(f"uneven {behind}", [(leader, behind)], apart + silence)
-        yield apart, _apart("uneven silence", both_ways(nemesis.clients, nemesis.servers), silence)
+        yield 0, _apart(f"lagging_follower_failover {behind}", [(leader, behind)], apart + silence)
+        yield apart, _apart("lagging_follower_failover silence", both_ways(nemesis.clients, nemesis.servers), silence)
         dies = apart + silence + _between(nemesis, -0.02, 0.05)
         yield dies, Crash(leader, _between(nemesis, 0.5, 3))
-        yield dies, _apart(f"uneven {behind}", both_ways([behind], ahead), _between(nemesis, 0.2, 2))
+        yield dies, _apart(f"lagging_follower_failover {behind}", both_ways([behind], ahead), _between(nemesis, 0.2, 2))
 
 
 @move
-def in_company(nemesis: Nemesis) -> Draws:
+def leader_cut_from_followers(nemesis: Nemesis) -> Draws:
     """A leader can communicate with clients and controllers, but not with the other replicas. So the records that it
     gets are not committed.
     """
     for leader, heirs in _scene(nemesis):
         for_us = _between(nemesis, 1.5, 6)
-        yield 0, _apart(f"in_company {leader}", both_ways([leader], heirs), for_us)
+        yield 0, _apart(f"leader_cut_from_followers {leader}", both_ways([leader], heirs), for_us)
         if nemesis.random.random() < 0.5:
             yield _between(nemesis, 0.5, 3), Crash(leader, _between(nemesis, 0.1, 3))
 
 
 @move
-def second_thoughts(nemesis: Nemesis) -> Draws:
+def crash_in_truncation(nemesis: Nemesis) -> Draws:
     """A leader is cut off from all servers, and still accepts writes. When it later truncates these records, it dies in
     the middle of this work, or loses power.
     """
@@ -84,11 +84,11 @@ def second_thoughts(nemesis: Nemesis) -> Draws:
             yield after, PowerLoss(name, down, nemesis.seed()) if lost else Crash(name, down)
 
         yield 0, When(Truncated, leader, alone + 2_000_000, killed)
-        yield 0, _apart(f"second_thoughts {leader}", both_ways([leader], _servers(nemesis, leader)), alone)
+        yield 0, _apart(f"crash_in_truncation {leader}", both_ways([leader], _servers(nemesis, leader)), alone)
 
 
 @move
-def old_news(nemesis: Nemesis) -> Draws:
+def delayed_leader_messages(nemesis: Nemesis) -> Draws:
     """All messages from a leader to one follower arrive late. Meanwhile the leader changes."""
     for leader, heirs in _scene(nemesis):
         follower = heirs[-1]
@@ -96,13 +96,16 @@ def old_news(nemesis: Nemesis) -> Draws:
         yield 0, Clog(((leader, follower),), span)
         rest = _servers(nemesis, leader, follower)
         if nemesis.random.random() < 0.6:
-            yield 0, Cut(f"old_news {leader}", tuple(both_ways([leader], rest)), SESSION_US + 700_000, True)
+            yield (
+                0,
+                Cut(f"delayed_leader_messages {leader}", tuple(both_ways([leader], rest)), SESSION_US + 700_000, True),
+            )
         else:
             yield _between(nemesis, 0.1, 1), Pause(leader, SESSION_US + _between(nemesis, 0.2, 1.5))
 
 
 @move
-def long_absence(nemesis: Nemesis) -> Draws:
+def long_follower_outage(nemesis: Nemesis) -> Draws:
     """A follower is down for a long time, and old records may be deleted before it returns. Sometimes the leader dies
     when the follower returns.
     """

@@ -60,20 +60,20 @@ def _apart(what: str, links: list[Link], for_us: Micros) -> Cut:
 
 
 @move
-def comeback(nemesis: Nemesis) -> Draws:
+def leader_rejoins(nemesis: Nemesis) -> Draws:
     """A leader can only communicate with its clients, and accepts writes until another leader is elected. Often it dies
     soon after it is connected again, while it truncates these writes.
     """
     for leader, _ in _scene(nemesis):
         alone = SESSION_US + _between(nemesis, 0, 1.5)
-        yield 0, _apart(f"comeback {leader}", both_ways([leader], _servers(nemesis, leader)), alone)
+        yield 0, _apart(f"leader_rejoins {leader}", both_ways([leader], _servers(nemesis, leader)), alone)
         if nemesis.random.random() < 0.7:
             after = alone + int(nemesis.random.expovariate(1 / nemesis.random.choice((50_000, 300_000))))
             yield after, Crash(leader, _between(nemesis, 0.05, 0.5))
 
 
 @move
-def exile(nemesis: Nemesis) -> Draws:
+def leader_cut_with_clients(nemesis: Nemesis) -> Draws:
     """A leader and a few clients can only communicate with each other, for a long time. The rest of the cluster
     continues.
     """
@@ -83,11 +83,16 @@ def exile(nemesis: Nemesis) -> Draws:
         company = [name for name in nemesis.clients if name in ASKERS or nemesis.random.random() < 0.15]
         inside = sorted([leader, *company])
         outside = sorted({*nemesis.servers, *nemesis.clients} - {*inside})
-        yield 0, _apart(f"exile {'+'.join(inside)}", both_ways(inside, outside), _between(nemesis, 7.5, 11))
+        yield (
+            0,
+            _apart(
+                f"leader_cut_with_clients {'+'.join(inside)}", both_ways(inside, outside), _between(nemesis, 7.5, 11)
+            ),
+        )
 
 
 @move
-def orphans(nemesis: Nemesis) -> Draws:
+def failover_with_split_followers(nemesis: Nemesis) -> Draws:
     """A leader dies, and its followers cannot communicate with each other. So for a while the next leader does not know
     what the others have.
     """
@@ -95,12 +100,12 @@ def orphans(nemesis: Nemesis) -> Draws:
         links = both_ways([heirs[0]], heirs[1:])
         if nemesis.random.random() < 0.5:
             links = [(heirs[0], name) for name in heirs[1:]]
-        yield 0, _apart(f"orphans {'+'.join(heirs)}", links, _between(nemesis, 0.3, 3))
+        yield 0, _apart(f"failover_with_split_followers {'+'.join(heirs)}", links, _between(nemesis, 0.3, 3))
         yield int(nemesis.random.expovariate(1 / 10_000)), Crash(leader, _between(nemesis, 0.1, 4))
 
 
 @move
-def left_behind(nemesis: Nemesis) -> Draws:
+def follower_then_leader_crash(nemesis: Nemesis) -> Draws:
     """A follower dies, and the leader dies soon after. The follower restarts while few other replicas are running."""
     for leader, heirs in _scene(nemesis):
         follower = heirs[-1]
@@ -109,27 +114,27 @@ def left_behind(nemesis: Nemesis) -> Draws:
 
 
 @move
-def quiet_terms(nemesis: Nemesis) -> Draws:
+def idle_elections(nemesis: Nemesis) -> Draws:
     """The clients cannot reach any server for a while. Meanwhile several leaders are elected one after the other, and
     none of them has anything to write.
     """
     for leader, heirs in _scene(nemesis):
         dies = nemesis.random.random() < 0.7
         silence = (1 if dies else 2) * SESSION_US + _between(nemesis, 2, 4)
-        yield 0, _apart("quiet_terms", both_ways(nemesis.clients, nemesis.servers), silence)
+        yield 0, _apart("idle_elections", both_ways(nemesis.clients, nemesis.servers), silence)
         at = _between(nemesis, 0.05, 0.5)
         if dies:
             yield at, Crash(leader, silence)
         else:
-            yield at, _apart(f"quiet_terms {leader}", both_ways([leader], _servers(nemesis, leader)), silence)
+            yield at, _apart(f"idle_elections {leader}", both_ways([leader], _servers(nemesis, leader)), silence)
             at += SESSION_US
         at += _between(nemesis, 0.2, 1)
         for heir in heirs[:1]:
-            yield at, _apart(f"quiet_terms {heir}", both_ways([heir], _servers(nemesis, heir)), SESSION_US + 700_000)
+            yield at, _apart(f"idle_elections {heir}", both_ways([heir], _servers(nemesis, heir)), SESSION_US + 700_000)
 
 
 @move
-def seesaw(nemesis: Nemesis) -> Draws:
+def flapping_leaders(nemesis: Nemesis) -> Draws:
     """Two replicas lead alternately. Each writes records that the other one does not get, and finally the first one
     leads again.
     """
@@ -138,14 +143,14 @@ def seesaw(nemesis: Nemesis) -> Draws:
         for name in others:
             yield 0, Crash(name, _between(nemesis, 4, 6))
         at = _between(nemesis, 0.2, 0.6) if others else 0
-        yield at, _apart(f"seesaw {leader}", both_ways([leader], [second]), 500_000)
+        yield at, _apart(f"flapping_leaders {leader}", both_ways([leader], [second]), 500_000)
         at += _between(nemesis, 0.02, 0.2)
         yield at, Crash(leader, _between(nemesis, 0.8, 1.6))
         yield at + _between(nemesis, 0.1, 0.7), Crash(second, _between(nemesis, 1.5, 3))
 
 
 @move
-def last_standing(nemesis: Nemesis) -> Draws:
+def last_replica_power_loss(nemesis: Nemesis) -> Draws:
     """One replica loses power and restarts at once. The other replicas die before the first can copy many records from
     them.
     """
@@ -155,13 +160,13 @@ def last_standing(nemesis: Nemesis) -> Draws:
         for name in rest[1:]:
             yield 0, Crash(name, _between(nemesis, 2, 5))
         at = _between(nemesis, 0.05, 0.6) if rest[1:] else 0
-        yield at, _apart(f"last_standing {rest[0]}", both_ways([victim], rest), _between(nemesis, 0.5, 2))
+        yield at, _apart(f"last_replica_power_loss {rest[0]}", both_ways([victim], rest), _between(nemesis, 0.5, 2))
         yield at, PowerLoss(victim, _between(nemesis, 0.02, 0.2), nemesis.seed())
         yield at + _between(nemesis, 0.1, 1.5), Crash(rest[0], _between(nemesis, 0.5, 3))
 
 
 @move
-def blackout(nemesis: Nemesis) -> Draws:
+def mass_session_expiry(nemesis: Nemesis) -> Draws:
     """Brokers are cut off or down for longer than a session, and a new controller has just become active. So the
     sessions of all these brokers expire at the same time.
     """
@@ -175,11 +180,14 @@ def blackout(nemesis: Nemesis) -> Draws:
         for name in brokers:
             yield _between(nemesis, 0, 0.02), Crash(name, SESSION_US + _between(nemesis, 1.3, 2.5))
     else:
-        yield 0, _apart("blackout", both_ways(controllers, brokers), SESSION_US + _between(nemesis, 1.3, 2.5))
+        yield (
+            0,
+            _apart("mass_session_expiry", both_ways(controllers, brokers), SESSION_US + _between(nemesis, 1.3, 2.5)),
+        )
 
 
 @move
-def alone_in_charge(nemesis: Nemesis) -> Draws:
+def controller_cut_from_quorum(nemesis: Nemesis) -> Draws:
     """A controller cannot communicate with the other controllers, but with brokers and clients. In some cases only one
     direction is interrupted.
     """
@@ -190,11 +198,11 @@ def alone_in_charge(nemesis: Nemesis) -> Draws:
     others = [other for other in controllers if other != name]
     way = nemesis.random.randrange(3)
     links = both_ways([name], others) if way == 0 else [(o, name) if way == 1 else (name, o) for o in others]
-    yield 0, _apart(f"alone_in_charge {name}", links, _between(nemesis, 3, 7))
+    yield 0, _apart(f"controller_cut_from_quorum {name}", links, _between(nemesis, 3, 7))
 
 
 @move
-def no_room(nemesis: Nemesis) -> Draws:
+def flapping_disk_full(nemesis: Nemesis) -> Draws:
     """The disk of a leader becomes full for users' records and has room again, several times in a row."""
     at = 0
     for leader, _ in _scene(nemesis):
@@ -205,7 +213,7 @@ def no_room(nemesis: Nemesis) -> Draws:
 
 
 @move
-def rotten_first(nemesis: Nemesis) -> Draws:
+def corrupt_first_to_restart(nemesis: Nemesis) -> Draws:
     """Part of a log becomes corrupt, all replicas die, and the replica with the corrupt log restarts before
     the others.
     """

@@ -2,7 +2,7 @@
 
 Most losses in replicated logs need a sequence of faults: a leader is cut off and still accepts writes, it dies, its
 successor dies too, and the first one restarts before the second. Faults that are spread over a whole cluster and a
-whole minute rarely form such a sequence. So a *siege* chooses a partition and injects a few faults into its replicas,
+whole minute rarely form such a sequence. So a *burst* chooses a partition and injects a few faults into its replicas,
 mostly into its leader. An *island* is a group of servers and clients that cannot communicate with the others.
 
 These moves ask the oracle for the current leaders. They do not depend on the implementation.
@@ -22,7 +22,7 @@ Blow = Callable[["Nemesis", str, list[str]], Fault]
 
 
 @move
-def siege(nemesis: Nemesis) -> Draws:
+def partition_fault_burst(nemesis: Nemesis) -> Draws:
     """Inject two to six faults into the replicas of one partition. The leader is hit more often than the others."""
     known = nemesis.budget.partitions()
     if not known:
@@ -39,7 +39,7 @@ def siege(nemesis: Nemesis) -> Draws:
 
 
 @move
-def besieged_leaders(nemesis: Nemesis) -> Draws:
+def cascading_leader_crashes(nemesis: Nemesis) -> Draws:
     """Kill the leader of a partition, then its successor, and so on, as fast as new leaders are elected."""
     known = [(leader, replicas) for leader, replicas in nemesis.budget.partitions() if leader]
     if not known:
@@ -67,7 +67,7 @@ def island(nemesis: Nemesis) -> Draws:
 
 
 @move
-def ungoverned(nemesis: Nemesis) -> Draws:
+def broker_cut_from_controllers(nemesis: Nemesis) -> Draws:
     """A broker cannot communicate with controllers, except with one in its own process. But it can communicate with
     other brokers and clients. In some cases the broker still receives the controllers' messages.
     """
@@ -79,7 +79,10 @@ def ungoverned(nemesis: Nemesis) -> Draws:
     links = [(name, other) for other in others]
     if nemesis.random.random() < 0.5:
         links += [(other, name) for other in others]
-    yield 0, Cut(f"ungoverned {name}", tuple(links), nemesis.exponential(nemesis.swarm.cut_us) + 100_000)
+    yield (
+        0,
+        Cut(f"broker_cut_from_controllers {name}", tuple(links), nemesis.exponential(nemesis.swarm.cut_us) + 100_000),
+    )
 
 
 def _short(nemesis: Nemesis) -> Micros:

@@ -17,7 +17,7 @@ from barnabas.simulation.moves.network import Cut
 from barnabas.simulation.moves.processes import Crash
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.scenarios.replication import APART, ScenarioStage
-from barnabas.simulation.swarm_draw import HUNTS, PLOTS, ROTTEN, THREE, draw
+from barnabas.simulation.swarm_draw import CORRUPTING, INTENSE_ONLY, NEED_THREE_REPLICAS, SEQUENCES, draw
 from barnabas.simulation.world import World
 
 
@@ -25,7 +25,7 @@ def test_every_plot_finds_something_to_do_in_a_usual_cluster() -> None:
     stage = ScenarioStage()
     stage.open()
     stage.wait(1.5)  # creates records below a recovery point
-    for name in PLOTS:
+    for name in SEQUENCES:
         drawn = [fault for _ in range(5) for _, fault in MOVES[name](stage.nemesis)]
         assert any(isinstance(fault, Fault) for fault in drawn), name
 
@@ -75,30 +75,36 @@ def test_of_page_caches_one_may_be_lost_if_another_replica_is_in_sync(
     assert _spares(state, broker) is spares
 
 
-def test_plots_of_hunts_leave_the_seeds_of_other_runs_as_they_are() -> None:
+def test_sequences_for_intense_runs_leave_the_seeds_of_other_runs_as_they_are() -> None:
     for seed in range(100):
-        assert set(HUNTS).isdisjoint(draw(seed, World(seed), beyond=True, clusters=True).weights)
+        assert set(INTENSE_ONLY).isdisjoint(draw(seed, World(seed), beyond=True, clusters=True).weights)
 
 
-def test_an_intense_run_tells_one_plot_in_a_cluster_where_it_may_happen_or_a_few_among_others() -> None:
+def test_a_renamed_move_has_the_weight_that_its_seed_gave_it_in_0_2_0() -> None:
+    weights = draw(1, World(1)).weights
+    released = {"flapping_leaders": 0.895, "crash_in_truncation": 0.605, "partition_fault_burst": 0.67}
+    assert {name: round(weights[name], 3) for name in released} == released
+
+
+def test_an_intense_run_has_one_sequence_in_a_cluster_where_it_may_happen_or_a_few_among_others() -> None:
     drawn = [draw(seed, World(seed), intense=True) for seed in range(300)]
     single = [swarm for swarm in drawn if swarm.in_turn]
     assert 180 < len(single) < 240
-    assert {name for swarm in single for name in swarm.weights} == {*PLOTS}
+    assert {name for swarm in single for name in swarm.weights} == {*SEQUENCES}
     for swarm in single:
-        (plot,) = swarm.weights
-        assert plot not in ROTTEN or (swarm.shape.durability, swarm.shape.min_insync) == ("fsync", 2)
-        assert plot not in ROTTEN or not swarm.shape.combined
-        assert plot not in THREE or swarm.shape.replication == 3
+        (sequence,) = swarm.weights
+        assert sequence not in CORRUPTING or (swarm.shape.durability, swarm.shape.min_insync) == ("fsync", 2)
+        assert sequence not in CORRUPTING or not swarm.shape.combined
+        assert sequence not in NEED_THREE_REPLICAS or swarm.shape.replication == 3
     assert all(len(swarm.weights) > 3 for swarm in drawn if not swarm.in_turn)
 
 
 def test_a_story_is_told_to_its_end_before_another_one_begins() -> None:
-    options = Options(shape=APART, workloads=(), intense=True, weights={"quiet_terms": 1.0}, settle=False)
+    options = Options(shape=APART, workloads=(), intense=True, weights={"idle_elections": 1.0}, settle=False)
     run = Simulation(3, options)
     run.nemesis.swarm = replace(run.swarm, in_turn=True)
     run.run(30)
     begun = [(step.at_us, step.action) for step in run.steps if isinstance(step.action, Cut)]
-    silences = [(at, at + cut.for_us) for at, cut in begun if cut.what == "quiet_terms"]
+    silences = [(at, at + cut.for_us) for at, cut in begun if cut.what == "idle_elections"]
     assert len(silences) >= 2
     assert all(end <= begin for (_, end), (begin, _) in pairwise(silences))
