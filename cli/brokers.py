@@ -118,7 +118,9 @@ def register(commands: Commands) -> None:
 
     for verb in (listing, decommission, remove, configs, alter):
         add_cluster(verb)
-        verb.add_argument("--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of a question; default: 30")
+        verb.add_argument(
+            "--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of one request; default: 30"
+        )
 
 
 def run_list(arguments: argparse.Namespace) -> int:

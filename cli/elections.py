@@ -57,7 +57,7 @@ def run_elect(arguments: argparse.Namespace) -> int:
     if waiting:
         partitions = "1 partition" if waiting == 1 else f"{waiting} partitions"
         unchanged = f"no leader was elected: the preferred leader of {partitions} is down or not in sync"
-    return _told(outcomes, "now led by the preferred leader", unchanged)
+    return _print_outcomes(outcomes, "now led by the preferred leader", unchanged)
 
 
 def _not_preferred(description: "Described") -> int:
@@ -65,7 +65,7 @@ def _not_preferred(description: "Described") -> int:
     return sum(part.leader != part.replicas[0] for topic in description.topics for part in topic.partitions)
 
 
-def _told(outcomes: "list[PartitionOutcome]", what: str, unchanged: str) -> int:
+def _print_outcomes(outcomes: "list[PartitionOutcome]", what: str, unchanged: str) -> int:
     from ..actors.errors import ErrorCode
     from .common.output import say
 
@@ -100,7 +100,7 @@ def _unclean(admin: "Admin", chosen: list[Place], arguments: argparse.Namespace)
         print("nothing was changed: repeat the command with --yes to elect these leaders", file=sys.stderr)
         return 1
     outcomes = admin.elect_unclean(leaders, timeout=arguments.timeout)
-    return _told(
+    return _print_outcomes(
         outcomes, "now led by an unclean election", "no election was needed: the partitions have leaders again"
     )
 

@@ -93,7 +93,9 @@ def register(commands: Commands) -> None:
 
     for verb in (plan, execute, show, cancel, throttle):
         add_cluster(verb)
-        verb.add_argument("--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of a question; default: 30")
+        verb.add_argument(
+            "--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of one request; default: 30"
+        )
 
 
 def add_choice(parser: Parser) -> None:

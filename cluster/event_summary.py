@@ -83,7 +83,7 @@ def _key(event: RecordedEvent) -> tuple[object, ...] | None:
 def _passage(group: list[RecordedEvent]) -> EventSummary:
     first = group[0]
     if len(group) == 1:
-        return EventSummary(group, first.sentence, first.cause, epochs=_epochs(group, said=first.sentence))
+        return EventSummary(group, first.sentence, first.cause, epochs=_epochs(group, sentence_so_far=first.sentence))
     partitions = sorted({str(event.fields.get("partition")) for event in group}, key=_by_number)
     many = f"{len(partitions)} partitions"
     fields = first.fields
@@ -107,11 +107,11 @@ def _passage(group: list[RecordedEvent]) -> EventSummary:
 EPOCHS = {"leader_epoch": "leader epoch", "epoch": "epoch", "broker_epoch": "broker epoch"}
 
 
-def _epochs(group: list[RecordedEvent], said: str = "") -> str:
-    """Return the epochs of these events in words, or an empty string if `said` already contains them."""
+def _epochs(group: list[RecordedEvent], sentence_so_far: str = "") -> str:
+    """Return the epochs of these events in words, or an empty string if `sentence_so_far` already contains them."""
     for field, word in EPOCHS.items():
         found = sorted({epoch for event in group if isinstance(epoch := event.fields.get(field), int)})
-        if found and f"epoch {found[0]}" not in said:
+        if found and f"epoch {found[0]}" not in sentence_so_far:
             return f"{word} {found[0]}" if len(found) == 1 else f"{word}s {found[0]} to {found[-1]}"
     return ""
 

@@ -100,14 +100,14 @@ class Convergence:
         self.dead = frozenset(dead)
         self._gone = {int(name[1:]) for name in dead if name in run.machines.brokers}
 
-    def governed(self) -> bool:
+    def controller_active(self) -> bool:
         """L1: Return whether a controller is active."""
         hosts = (self._run.world.hosts[name] for name in self._run.machines.controllers.values())
         return any(
             getattr(host.node.actors.get("controller"), "active", False) for host in hosts if host.node is not None
         )
 
-    def manned(self) -> bool:
+    def brokers_unfenced(self) -> bool:
         """L2: Return whether all running brokers are registered and unfenced."""
         brokers = self._run.metadata.brokers
         numbers = [int(name[1:]) for name in self._run.machines.brokers if name not in self.dead]
@@ -120,7 +120,7 @@ class Convergence:
         epochs = {number: metadata.brokers[number].epoch for number in numbers}
         return lambda: all(metadata.brokers[number].epoch > epoch for number, epoch in epochs.items())
 
-    def informed(self) -> bool:
+    def metadata_current(self) -> bool:
         """L3: Return whether all running nodes have the latest committed metadata."""
         run = self._run
         for name in run.machines.names:
@@ -149,7 +149,7 @@ class Convergence:
 
     def _all_in_sync(self, agree: Callable[[Partition, set[tuple[int, int]]], bool]) -> bool:
         run = self._run
-        if not self.manned():
+        if not self.brokers_unfenced():
             return False
         for partition, state in run.metadata.partitions.items():
             living = [number for number in state.replicas if number not in self._gone]

@@ -67,12 +67,12 @@ class When(NamedTuple):
     then: Callable[[], Draws]
 
 
-def said(name: str) -> str:
+def snake_case(name: str) -> str:
     """Convert the name of a class to its name in logs and schedules: `PowerLoss` becomes `power_loss`."""
     return "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in name).lstrip("_")
 
 
-class Fault(msgspec.Struct, frozen=True, tag_field="do", tag=said):
+class Fault(msgspec.Struct, frozen=True, tag_field="do", tag=snake_case):
     """Something that breaks. The fields contain everything that was chosen at random."""
 
     harmless: ClassVar[bool] = False
@@ -100,7 +100,7 @@ class Fault(msgspec.Struct, frozen=True, tag_field="do", tag=said):
     @property
     def kind(self) -> str:
         """The name of the fault in logs and statistics."""
-        return said(type(self).__name__)
+        return snake_case(type(self).__name__)
 
 
 def seconds(micros: Micros) -> str:

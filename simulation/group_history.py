@@ -26,11 +26,11 @@ def judge(ops: Sequence[Op], lease_us: int) -> tuple[Found, Counter[str]]:
         answers = [op for op in ops if op.kind == "committed" and op.group == group and op.outcome == "ok"]
         counts.update(commits=len(commits), committed=len(answers))
         for answer in answers:
-            found += _told(group, answer, commits, lease_us)
+            found += _check_answer(group, answer, commits, lease_us)
     return found, counts
 
 
-def _told(group: str, answer: Op, commits: Sequence[Op], lease_us: int) -> Found:
+def _check_answer(group: str, answer: Op, commits: Sequence[Op], lease_us: int) -> Found:
     """Check an answer. It is right if its commit may have been the latest one at some moment between the request and
     the answer.
     """

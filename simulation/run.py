@@ -265,9 +265,9 @@ class Simulation:
         # writes of other workloads do not prove that this workload's topics work
         goal = self.workload.acknowledged + LEAST_WORK
         for name, condition, limit_s in (
-            ("L1: no controller is active", well.governed, L1_S),
-            ("L2: not all brokers are in", well.manned, L2_S),
-            ("L3: not everybody knows what was decided", well.informed, L3_S),
+            ("L1: no controller is active", well.controller_active, L1_S),
+            ("L2: not all brokers are registered and unfenced", well.brokers_unfenced, L2_S),
+            ("L3: not all nodes have the committed metadata", well.metadata_current, L3_S),
         ):
             if not self._until(condition, limit_s, seldom=True):
                 wrong.append(self._late(f"{name}: {well.quorum()}; {well.state()}", limit_s))
@@ -283,7 +283,10 @@ class Simulation:
             return []
         registered = well.registered_since(downs_us)
         self.nemesis.restart(downs_us)
-        if self._until(lambda: registered() and well.governed() and well.informed() and well.in_sync(), seldom=True):
+        if self._until(
+            lambda: registered() and well.controller_active() and well.metadata_current() and well.in_sync(),
+            seldom=True,
+        ):
             return []
         return [self._late(f"L6: not converged after a restart without writes: {well.state()}")]
 

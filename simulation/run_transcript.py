@@ -45,7 +45,7 @@ class Story(NullObserver):
         partition: str | None = None,
     ) -> None:
         self._faults = simulation.nemesis.log
-        self._told = 0  # the number of faults that are already printed
+        self._printed_faults = 0  # the number of faults that are already printed
         self._tell = tell
         self._node = node
         self._partition = partition
@@ -78,12 +78,12 @@ class Story(NullObserver):
 
     def finish(self) -> None:
         """Print the faults that happened after the last message."""
-        for fault in self._faults[self._told :]:
+        for fault in self._faults[self._printed_faults :]:
             self._tell(f"{fault.time_us / 1e6:11.6f}  {'':7}  {'***':14} {fault.kind} {fault.what}")
-        self._told = len(self._faults)
+        self._printed_faults = len(self._faults)
 
     def _line(self, world: World, who: str, text: str) -> None:
-        if self._told < len(self._faults):
+        if self._printed_faults < len(self._faults):
             self.finish()
         self._tell(f"{world.now / 1e6:11.6f}  {f'#{world.steps}':7}  {who:14} {text}")
 

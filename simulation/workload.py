@@ -42,7 +42,7 @@ import msgspec
 
 from ..actors.kernel import Actor
 from ..storage.disk.memory import MemoryDisk
-from .fault import said
+from .fault import snake_case
 from .history import Op
 from .world import Boot, Micros, World
 
@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 Settings = dict[str, int | float | str | bool]
 
 
-class Command(msgspec.Struct, frozen=True, tag_field="do", tag=said):
+class Command(msgspec.Struct, frozen=True, tag_field="do", tag=snake_case):
     """A request that an application makes with its client."""
 
     of: ClassVar[str]

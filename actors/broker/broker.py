@@ -232,7 +232,7 @@ class Broker(Actor):
         self._reviews = RoundRobin(self.replicas, REVIEWS_PER_TICK)
         self._unsynced: dict[Partition, None] = {}
         self._flushed = Generation(0)  # of the last flush
-        self._untold_of_flush: dict[Partition, None] = {}  # logs that have not counted the last flush yet
+        self._flush_not_counted: dict[Partition, None] = {}  # logs that have not counted the last flush yet
         self._awaiting_metadata = AwaitingMetadata()
         self._same_boot = False
         self._boot_count = (
@@ -430,7 +430,7 @@ class Broker(Actor):
     def on_synced(self, generation: Generation, ctx: Context) -> None:
         self._drop_unflushed(ctx)
         self._flushed = generation
-        self._untold_of_flush.update(self._unsynced)
+        self._flush_not_counted.update(self._unsynced)
         self._tell_logs_of_flush(ctx)
         if not self.controlled_shutdown.closed:
             self.cleaner.synced(ctx)
@@ -439,12 +439,12 @@ class Broker(Actor):
 
     def _tell_logs_of_flush(self, ctx: Context) -> None:
         """Let the next logs count their flushed records. A flush of thousands of logs takes several turns."""
-        partitions, generation = [*islice(self._untold_of_flush, FLUSHED_LOGS_PER_TURN)], self._flushed
-        if len(partitions) < len(self._untold_of_flush):
+        partitions, generation = [*islice(self._flush_not_counted, FLUSHED_LOGS_PER_TURN)], self._flushed
+        if len(partitions) < len(self._flush_not_counted):
             ctx.set_timer(FlushedTimer(), 0)
         moved: dict[int, list[Partition]] = {}
         for partition in partitions:
-            del self._untold_of_flush[partition]
+            del self._flush_not_counted[partition]
             replica = self.replicas.get(partition)
             if replica is None:
                 self._unsynced.pop(partition, None)

@@ -392,8 +392,8 @@ class Replicas:
             zip(FILES, (self._recovery_points or {}, self._watermarks, self._starts, self._cleaned), strict=True)
         )
         for name in stale:
-            said = self._written_checkpoints.get(name, read[name])
-            left = {at: offset for at, offset in said.items() if at in living}
+            stored = self._written_checkpoints.get(name, read[name])
+            left = {at: offset for at, offset in stored.items() if at in living}
             write_offsets(disk, name, left)
             self._written_checkpoints[name] = left
         if RECOVERY_POINTS in stale:

@@ -65,11 +65,11 @@ def description(group: Group, state: str, topics: Topics) -> GroupDescription:
             group.name, kind, state, protocol_type, value.assignor, value.epoch, value.assignment_epoch, leader, members
         )
     if group.classic is not None:
-        return classic_picture(group.name, state, group.classic, topics)
+        return classic_description(group.name, state, group.classic, topics)
     return GroupDescription(group.name, kind, state, protocol_type, "", 0, 0, "", [])
 
 
-def classic_picture(name: str, state: str, value: ClassicValue, topics: Topics) -> GroupDescription:
+def classic_description(name: str, state: str, value: ClassicValue, topics: Topics) -> GroupDescription:
     """Return the description of a classic group. It has the subscribed topics only if the members are consumers."""
     consumers = value.protocol_type == CONSUMER_PROTOCOL
     members = []

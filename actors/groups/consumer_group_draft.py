@@ -299,10 +299,10 @@ class ConsumerGroupDraft:
             self._target({name: set(partitions) for name, partitions in shares})
         return problem
 
-    def settle(self, said: Callable[[str], ReportedOwnership | None], speaker: str = "") -> None:
+    def settle(self, reported_by: Callable[[str], ReportedOwnership | None], speaker: str = "") -> None:
         """Move members as far as possible towards their targets, according to their last heartbeats.
 
-        `said` returns the last heartbeat of a member, or None if the member has no heartbeat that can be answered now.
+        `reported_by` returns a member's last heartbeat, or None if it has no heartbeat that can be answered now.
         A new assignment concerns all members. Otherwise only two kinds of members can move: the sender of the current
         heartbeat, and members whose target contains a partition that another one gives up.
         """
@@ -311,7 +311,7 @@ class ConsumerGroupDraft:
         queue = deque(state.oldest_first() if self.assigned else [speaker, *self._heirs(self._freed)])
         while queue:
             name = queue.popleft()
-            member, heard = state.members.get(name), said(name)
+            member, heard = state.members.get(name), reported_by(name)
             if member is None or heard is None or member.epoch == LEAVING_FOR_A_WHILE:
                 continue
             after = reconcile(

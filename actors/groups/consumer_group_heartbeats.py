@@ -73,7 +73,7 @@ class DelayedHeartbeat(msgspec.Struct, frozen=True):
 
     sender: Address
     request: GroupHeartbeat
-    said: ReportedOwnership
+    reported: ReportedOwnership
 
 
 class ClassicJoin(msgspec.Struct, frozen=True):
@@ -81,7 +81,7 @@ class ClassicJoin(msgspec.Struct, frozen=True):
 
     sender: Address
     member: str
-    said: ReportedOwnership
+    reported: ReportedOwnership
     answer: Callable[[int], GroupReply]
 
 
@@ -131,7 +131,7 @@ class ConsumerGroupHeartbeats:
         if request.member_epoch < JOINING:
             self._leave(group, sender, request, ctx)
             return
-        waiting = DelayedHeartbeat(sender, request, _said(request))
+        waiting = DelayedHeartbeat(sender, request, _reported_ownership(request))
         if self._idle(group, waiting):
             self._renew_session(group, waiting, ctx)
             self._unanswered(group, request.member)
@@ -176,7 +176,7 @@ class ConsumerGroupHeartbeats:
 
     def _idle(self, group: Group, waiting: DelayedHeartbeat) -> bool:
         """Whether neither the member nor the group has changed, so that the heartbeat needs no decision."""
-        request, said = waiting.request, waiting.said
+        request, reported = waiting.request, waiting.reported
         member = None if group.consumer is None else group.consumer.members.get(request.member)
         if member is None or group.consumer is None or request.plan is not None:
             return False
@@ -184,10 +184,10 @@ class ConsumerGroupHeartbeats:
         settled = member.state is MemberState.STABLE and member.epoch == value.assignment_epoch == value.epoch
         return (
             settled
-            and said.epoch == member.epoch
+            and reported.epoch == member.epoch
             and (
-                said.owned == member.assigned
-                or (said.owned is None and self._confirmed_reply(group.name, request) is not None)
+                reported.owned == member.assigned
+                or (reported.owned is None and self._confirmed_reply(group.name, request) is not None)
             )
             and (request.topics is None or tuple(sorted(set(request.topics))) == member.topics)
             and request.pattern in (None, member.pattern)
@@ -268,11 +268,11 @@ class ConsumerGroupHeartbeats:
         """Whether the member needs an answer now, because its state has changed since the last answer that it has
         confirmed.
         """
-        request, said = waiting.request, waiting.said
+        request, reported = waiting.request, waiting.reported
         member = state.members[request.member]
         known = self._confirmed_reply(group, request)
         now = (member.epoch, member.assigned)
-        owned = known.assigned if said.owned is None and known is not None else said.owned  # None: not known
+        owned = known.assigned if reported.owned is None and known is not None else reported.owned  # None: not known
         behind = member.epoch != request.member_epoch or owned != member.assigned
         if behind and (known is None or (known.epoch, known.assigned) != now):
             return True
@@ -295,10 +295,10 @@ class ConsumerGroupHeartbeats:
         """Return the answer to a heartbeat, with the member as it is in `state`. If `state` belongs to a draft, `draft`
         is given too.
         """
-        request, said = waiting.request, waiting.said
+        request, reported = waiting.request, waiting.reported
         member = state.members[request.member]
-        if said.owned is not None:
-            shown = request.member_epoch == JOINING or said.owned != member.assigned
+        if reported.owned is not None:
+            shown = request.member_epoch == JOINING or reported.owned != member.assigned
         else:
             known = self._confirmed_reply(group.name, request)
             changed = known is None or (known.epoch, known.assigned) != (member.epoch, member.assigned)
@@ -374,11 +374,11 @@ class ConsumerGroupHeartbeats:
         def heartbeat_of(member: str) -> DelayedHeartbeat | None:
             return fresh if member == speaker else waiting.get(member)
 
-        def said(member: str) -> ReportedOwnership | None:
+        def reported(member: str) -> ReportedOwnership | None:
             heartbeat = join if join is not None and join.member == member else heartbeat_of(member)
-            return None if heartbeat is None else heartbeat.said
+            return None if heartbeat is None else heartbeat.reported
 
-        draft.settle(said, speaker if join is None else join.member)
+        draft.settle(reported, speaker if join is None else join.member)
         answers = list(replies)
         if join is not None:
             answers.append((join.sender, join.answer(draft.state.members[join.member].epoch)))
@@ -587,7 +587,7 @@ class ConsumerGroupHeartbeats:
         self._last_replies.pop(place, None)
 
 
-def _said(request: GroupHeartbeat) -> ReportedOwnership:
+def _reported_ownership(request: GroupHeartbeat) -> ReportedOwnership:
     owned = None if request.owned is None else partitions_of(request.owned)
     if owned is None and request.member_epoch == JOINING:
         owned = frozenset()

@@ -73,8 +73,8 @@ class Parser(argparse.ArgumentParser):
         choices = action.choices
         if choices is not None and value not in choices:
             known = [str(choice) for choice in choices]
-            said = f"{str(value)!r} is not one of {', '.join(known)}{_suggestion(str(value), known)}"
-            raise argparse.ArgumentError(action, said)
+            problem = f"{str(value)!r} is not one of {', '.join(known)}{_suggestion(str(value), known)}"
+            raise argparse.ArgumentError(action, problem)
 
 
 class Commands(argparse._SubParsersAction):  # type: ignore[type-arg]

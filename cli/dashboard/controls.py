@@ -52,8 +52,8 @@ class Controls:
         for node, command in [*self._starting.items()]:
             if command.poll() is not None:
                 del self._starting[node]
-                said = command.communicate()[0].strip().removeprefix("barnabas: ")
-                return said[:1].upper() + said[1:]
+                output = command.communicate()[0].strip().removeprefix("barnabas: ")
+                return output[:1].upper() + output[1:]
         return ""
 
     def close(self) -> None:

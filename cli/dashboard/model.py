@@ -154,7 +154,7 @@ class ClusterModel:
             case MetricsReported():
                 self._counted(fact)
             case EventsReported():
-                self._told(fact)
+                self._on_events_reported(fact)
             case LeadersChanged():
                 self._led(fact)
             case ClusterDescribed():
@@ -344,7 +344,7 @@ class ClusterModel:
         self._order = None
         self.version += 1
 
-    def _told(self, fact: EventsReported) -> None:
+    def _on_events_reported(self, fact: EventsReported) -> None:
         node = self._at(fact.endpoint)
         if node is not None:
             self._heard(node, fact.at)

@@ -264,7 +264,7 @@ def _events(room: ClusterModel, looking: ViewState, width: int, height: int) -> 
     rows = max(1, height - 1)
     scroll = max(0, min(looking.scroll, len(shown) - rows))
     last = len(shown) - scroll
-    lines = [_told(event, event.sentence, event.cause, width) for event in shown[max(0, last - rows) : last]]
+    lines = [_event_line(event, event.sentence, event.cause, width) for event in shown[max(0, last - rows) : last]]
     return [title, *lines, *[()] * (height - 1 - len(lines))], rows, scroll
 
 
@@ -272,10 +272,10 @@ def _passage(passage: EventSummary, width: int) -> Line:
     """Return a summarized event, with the names of partitions if there is room for them beside the cause."""
     named = f"{passage.sentence} ({passage.which})" if passage.which else passage.sentence
     fits = len(named) + len(passage.cause) + 19 <= width
-    return _told(passage.first, named if fits else passage.sentence, passage.cause, width)
+    return _event_line(passage.first, named if fits else passage.sentence, passage.cause, width)
 
 
-def _told(event: RecordedEvent, sentence: str, cause: str, width: int) -> Line:
+def _event_line(event: RecordedEvent, sentence: str, cause: str, width: int) -> Line:
     style = "bad" if event.event in BAD_NEWS else "new" if event.event == "PartitionLeaderChanged" else ""
     when = event.time[11:23]
     node = f" {event.node} " if width >= 120 else " "

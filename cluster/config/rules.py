@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from ...storage.limits import MAX_BATCH
 from .addresses import EXPECTED, Endpoint, parse_address
-from .settings import FREE_KAFKA_PORT, NO_DOOR, ClusterConfig, NodeConfig, Workload
+from .settings import FREE_KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig, Workload
 from .toml_files import Problem
 from .toml_lines import KeyPath
 
@@ -30,7 +30,7 @@ def _addresses(config: ClusterConfig) -> Iterator[Problem]:
     for index, node in enumerate(config.nodes):
         for key, address in _listening(node):
             if parse_address(address) is None:
-                expected = f'"{NO_DOOR}", {EXPECTED}' if key == "kafka" else EXPECTED
+                expected = f'"{NO_KAFKA_PORT}", {EXPECTED}' if key == "kafka" else EXPECTED
                 yield Problem(("node", index, key), f'`{key}` in [[node]] is "{address}", expected {expected}')
 
 
@@ -79,7 +79,7 @@ def _advertised(config: ClusterConfig) -> Iterator[Problem]:
     """
     places: dict[tuple[str, int], KeyPath] = {}
     for index, node in enumerate(config.nodes):
-        if not node.is_broker and node.kafka not in (FREE_KAFKA_PORT, NO_DOOR):
+        if not node.is_broker and node.kafka not in (FREE_KAFKA_PORT, NO_KAFKA_PORT):
             text = '`kafka` in [[node]] is given to a node without a broker, expected "broker" among its `actors`'
             yield Problem(("node", index, "kafka"), text)
         endpoint = None if node.advertised is None else parse_address(node.advertised)
@@ -208,4 +208,6 @@ def _first_given(config: ClusterConfig, *keys: str) -> str:
 def _listening(node: NodeConfig) -> tuple[tuple[str, str], ...]:
     listening = ("address", node.address), ("broadcast", node.broadcast)
     advertised = () if node.advertised is None else (("advertised", node.advertised),)
-    return (*listening, *advertised) if node.kafka == NO_DOOR else (*listening, ("kafka", node.kafka), *advertised)
+    return (
+        (*listening, *advertised) if node.kafka == NO_KAFKA_PORT else (*listening, ("kafka", node.kafka), *advertised)
+    )

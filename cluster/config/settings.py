@@ -21,7 +21,7 @@ DAY_MS = 24 * 60 * 60 * 1000
 FREE_PORT = "tcp://127.0.0.1:0"
 FREE_KAFKA_PORT = "127.0.0.1:0"
 KAFKA_PORT = 9092  # Kafka's usual port: the default for brokers that other machines can reach
-NO_DOOR = "none"  # in place of an address: the broker does not serve Kafka clients
+NO_KAFKA_PORT = "none"  # in place of an address: the broker does not serve Kafka clients
 
 Durability = Literal["fsync", "os"]
 Actor = Literal["controller", "broker", "producer", "consumer"]
@@ -195,7 +195,7 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def kafka_endpoint(self) -> Endpoint | None:
         """The address for Kafka clients, or None if this node does not serve them."""
-        return _endpoint(self.kafka) if self.is_broker and self.kafka != NO_DOOR else None
+        return _endpoint(self.kafka) if self.is_broker and self.kafka != NO_KAFKA_PORT else None
 
     @property
     def endpoints(self) -> tuple[Endpoint, ...]:

@@ -255,12 +255,10 @@ class EmbeddedCluster:
         for life in left:
             life.finish()
         began = time.monotonic()
-        told_again = False
+        repeated = False
         while left and time.monotonic() - began < patience:
-            if not told_again and (
-                not hopeful([life.node for life in left]) or time.monotonic() - began > patience / 2
-            ):
-                told_again = True
+            if not repeated and (not hopeful([life.node for life in left]) or time.monotonic() - began > patience / 2):
+                repeated = True
                 for life in left:
                     life.finish()
             left[0].wait(0.02)

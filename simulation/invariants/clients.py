@@ -60,7 +60,7 @@ class ClientsChecker(Checker):
         self._requests: dict[tuple[str, int, str, int], _Request] = {}
         self._latest: dict[tuple[str, int, str, int], tuple[Partition, ...]] = {}
         # by partition: leader epochs, and the highest end offset that clients got in each
-        self._told: dict[Partition, list[tuple[int, int]]] = {}
+        self._reported_ends: dict[Partition, list[tuple[int, int]]] = {}
         self._sequences: dict[tuple[Partition, tuple[int, int]], int] = {}  # the next sequence number of each producer
         self._counted: dict[Partition, int] = {}  # the number of committed batches whose sequence numbers were checked
 
@@ -102,7 +102,7 @@ class ClientsChecker(Checker):
             asked = self._latest.get(self._place(source, to, envelope, body.id), ())
             for found in body.offsets:
                 if found.error is ErrorCode.NONE and found.partition in asked:
-                    self._end_told(world.hosts[source], found.partition, found.offset)
+                    self._end_reported(world.hosts[source], found.partition, found.offset)
 
     @staticmethod
     def _place(source: str, to: str, envelope: Envelope, request: int) -> tuple[str, int, str, int]:
@@ -179,28 +179,28 @@ class ClientsChecker(Checker):
                 compacted = getattr(
                     replica.log, "compacted", False
                 )  # `log_contents` checks the records of compacted logs
-                told = (header.next_offset, line.crc if compacted and line is not None else header.crc)
-                if line is None or (line.end, line.crc) != told:
+                reported = (header.next_offset, line.crc if compacted and line is not None else header.crc)
+                if line is None or (line.end, line.crc) != reported:
                     self.violated("P21", f"{where}, where {line} is committed")
         if part.hw >= 0:
             if part.hw > hw:
                 self.violated("P20", f"{host.name} told the high watermark {part.hw}, it is {hw}")
-            self._end_told(host, part.partition, part.hw)
+            self._end_reported(host, part.partition, part.hw)
 
-    def _end_told(self, host: Host, partition: Partition, end: int) -> None:
+    def _end_reported(self, host: Host, partition: Partition, end: int) -> None:
         replica = replicas_of(host).get(partition)
         leading = leading_of(replica) if replica is not None else None
         if leading is None:
             return
         self.premise("P11")
-        told = self._told.setdefault(partition, [])
-        highest = max((value for epoch, value in told if epoch <= leading.epoch), default=-1)
+        reported = self._reported_ends.setdefault(partition, [])
+        highest = max((value for epoch, value in reported if epoch <= leading.epoch), default=-1)
         if end < highest:
             what = f"{host.name} told the end {end} of {_name(partition)} in epoch {leading.epoch}"
             self.violated("P11", f"{what}, {highest} was told before")
         if end > highest:
-            told[:] = [(epoch, value) for epoch, value in told if epoch != leading.epoch]
-            told.append((leading.epoch, end))
+            reported[:] = [(epoch, value) for epoch, value in reported if epoch != leading.epoch]
+            reported.append((leading.epoch, end))
 
     # --- Sequence numbers ---
 

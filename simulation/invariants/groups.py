@@ -67,7 +67,7 @@ class _Acked(NamedTuple):
     at_us: int
 
 
-class _Question(NamedTuple):
+class _OffsetFetch(NamedTuple):
     """A request for committed offsets. `acked` has the acknowledged commits that the answer must include, or newer
     ones.
     """
@@ -109,11 +109,11 @@ class GroupsChecker(Checker):
         self._offsets: dict[tuple[Seen, str], dict[Partition, OffsetValue]] = {}  # the offsets at the last check
         self._acked: dict[str, dict[Partition, list[_Acked]]] = {}  # in the order of the log
         # by client, start of its process, broker and request id
-        self._asked: dict[tuple[str, int, str, int], _Question] = {}
+        self._asked: dict[tuple[str, int, str, int], _OffsetFetch] = {}
         # each commit request, and the reason why it must be refused ("" if there is none)
         self._committing: dict[tuple[str, int, str, int], tuple[CommitOffsets, str]] = {}
         self._joining: dict[tuple[str, str], None] = {}  # members whose latest heartbeat asks to join
-        self._told: dict[tuple[str, str], int] = {}  # the latest member epoch that each member received
+        self._member_epochs: dict[tuple[str, str], int] = {}  # the latest member epoch that each member received
         # by client: start of its process, member id, member epoch, and owned partitions
         self._believed: dict[str, tuple[int, str, int, tuple[Partition, ...]]] = {}
 
@@ -132,7 +132,7 @@ class GroupsChecker(Checker):
                 self._committing[place] = (body, self._stale(world.hosts[target], body))
         elif type(body) is FetchOffsets:
             wanted = None if body.partitions is None else frozenset(Partition(*each) for each in body.partitions)
-            self._asked[place] = _Question(body.group, wanted, self._due(body, world.now))
+            self._asked[place] = _OffsetFetch(body.group, wanted, self._due(body, world.now))
         elif type(body) is GroupHeartbeat and body.member_epoch == JOINING:
             self._joining[body.group, body.member] = None
 
@@ -143,11 +143,11 @@ class GroupsChecker(Checker):
             if asked is not None:
                 self._committed(world, source, body, *asked)
         elif type(body) is OffsetsFetched and body.error is ErrorCode.NONE:
-            question = self._asked.get(self._place(source, to, envelope, body.id))
-            if question is not None:
-                self._fetched(world, source, body, question)
+            fetch = self._asked.get(self._place(source, to, envelope, body.id))
+            if fetch is not None:
+                self._fetched(world, source, body, fetch)
         elif type(body) is GroupHeartbeatDone and body.error is ErrorCode.NONE and body.member_epoch > JOINING:
-            self._member_told(to, envelope, body)
+            self._heartbeat_answered(to, envelope, body)
 
     @staticmethod
     def _place(source: str, to: str, envelope: Envelope, request: int) -> tuple[str, int, str, int]:
@@ -223,35 +223,35 @@ class GroupsChecker(Checker):
                     break
         return due
 
-    def _fetched(self, world: World, source: str, answer: OffsetsFetched, question: _Question) -> None:
-        told = {Partition(*kept.partition): kept for kept in answer.offsets}
-        for partition, acked in question.acked.items():
-            if question.partitions is not None and partition not in question.partitions:
+    def _fetched(self, world: World, source: str, answer: OffsetsFetched, fetch: _OffsetFetch) -> None:
+        answered = {Partition(*kept.partition): kept for kept in answer.offsets}
+        for partition, acked in fetch.acked.items():
+            if fetch.partitions is not None and partition not in fetch.partitions:
                 continue
-            if partition not in told and self.run.workloads["groups"].settings["retention_ms"]:
+            if partition not in answered and self.run.workloads["groups"].settings["retention_ms"]:
                 continue  # the offset may have expired
             self.premise("G6")
-            kept = told.get(partition)
-            what = f"{source} told {kept} of {question.group} ({partition.index}), acknowledged is {acked}"
+            kept = answered.get(partition)
+            what = f"{source} told {kept} of {fetch.group} ({partition.index}), acknowledged is {acked}"
             if kept is None or kept.offset < 0:
                 if not self.run.workloads["groups"].settings["retention_ms"]:
                     self.violated("G6", what)
                 continue
-            known = self._commits.get((question.group, partition), [])
+            known = self._commits.get((fetch.group, partition), [])
             same = [each for each in known if (each.value.offset, each.value.metadata) == (kept.offset, kept.metadata)]
             if not same or same[-1].end < acked.end:
                 self.violated("G6", what)
 
     # --- G4: member epochs ---
 
-    def _member_told(self, to: str, envelope: Envelope, answer: GroupHeartbeatDone) -> None:
+    def _heartbeat_answered(self, to: str, envelope: Envelope, answer: GroupHeartbeatDone) -> None:
         place = (to.removeprefix("@").partition("#")[0], answer.member)
         self.premise("G4")
-        before = self._told.get(place, -1)
+        before = self._member_epochs.get(place, -1)
         joined = any(member == answer.member for _, member in self._joining)
         if answer.member_epoch < before and not joined:
             self.violated("G4", f"{answer.member} was told epoch {answer.member_epoch} after {before}")
-        self._told[place] = answer.member_epoch
+        self._member_epochs[place] = answer.member_epoch
 
     # --- The state of coordinators and members ---
 

@@ -203,7 +203,7 @@ class GroupsWorkload(Workload):
         self._asked: dict[object, tuple[Micros, str]] = {}
         self._resets: dict[object, tuple[Micros, list[Place]]] = {}
         self._number = 0
-        self._questions = 0
+        self._last_request = 0
         self._last = 0  # when all members last committed their positions
         self._churning = bool(settings["churns"])
         retention = self.figure("retention_ms")
@@ -437,8 +437,8 @@ class GroupsWorkload(Workload):
 
     def ask_committed(self, group: str) -> None:
         """Read the committed offsets of a group with the client that is in no group."""
-        self._questions += 1
-        token = f"question {self._questions}"  # a string, because the tokens of resets are numbers
+        self._last_request += 1
+        token = f"request {self._last_request}"  # a string, because the tokens of resets are numbers
         self._asked[token] = (self.world.now, group)
         command = AskCoordinator(token, FetchOffsets(0, group, -1, None), 5_000)
         self.world.tell(ASKER, "asker", command)

@@ -229,7 +229,7 @@ class LogWorkload(Workload):
         self.acknowledged = 0  # acknowledged sends with acks=all
         self._number = 0
         self._resting: set[tuple[str, int]] = set()  # partitions that get no writes now
-        self._question = 0
+        self._last_lookup = 0
         self._generation = 0
         self._waiting: dict[str, dict[str, Sent]] = {}  # process -> value -> token
         self._outlets: dict[str, _ConsumerOutlet] = {}
@@ -411,10 +411,10 @@ class LogWorkload(Workload):
     def ask_ends(self) -> None:
         """Ask for the end offsets of all partitions."""
         if self.topics:
-            self._question += 1
-            self._outlets["asker"].ask(self._question)
+            self._last_lookup += 1
+            self._outlets["asker"].ask(self._last_lookup)
             queries = [(topic, index, LATEST) for topic, index in self.places()]
-            self.world.tell("asker", "consumer", LookUp(self._question, queries, timeout_ms=5_000))
+            self.world.tell("asker", "consumer", LookUp(self._last_lookup, queries, timeout_ms=5_000))
 
     def _draw_send(self, name: str) -> None:
         if self.topics and len(self._waiting[name]) <= MAX_OUTSTANDING:

@@ -77,7 +77,7 @@ class Perfect:
 class _Direction(msgspec.Struct, eq=False):
     """One direction of a connection."""
 
-    said: int = 0
+    sent: int = 0
     arrived: int = 0
     until: int = 1 << 62  # the last message that arrives; later ones are lost
     busy: Micros = 0  # the arrival time of the latest message on a stream; later messages cannot overtake it
@@ -158,7 +158,7 @@ class Connections:
             (connection.there, connection.source, connection.target),
             (connection.back, connection.target, connection.source),
         ):
-            under_way = way.said - way.arrived
+            under_way = way.sent - way.arrived
             kept = int(under_way * network.left_over(source, target)) if under_way else 0
             way.until = way.arrived + kept
 
@@ -179,8 +179,8 @@ class Connections:
             time = pump.now + delay
             if in_order:
                 time = way.busy = max(time, way.busy)
-            way.said += 1
-            number = way.said
+            way.sent += 1
+            number = way.sent
 
             def arrive(number: int = number) -> None:
                 way.arrived = max(way.arrived, number)

@@ -245,7 +245,7 @@ def p10(calm: Calm) -> None:
 
 
 def p11(calm: Calm) -> None:
-    calm.sim.judge._told[calm.partition] = [(0, 10**6)]
+    calm.sim.judge._reported_ends[calm.partition] = [(0, 10**6)]
     calm.sim.judge._latest["p1/producer", 1, calm.leader.name, 5] = (calm.partition,)
     calm.say(calm.leader, "@p1#1", OffsetsFound(5, [FoundOffset(calm.partition, ErrorCode.NONE, 3)]))
 

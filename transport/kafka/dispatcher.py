@@ -187,7 +187,7 @@ class Dispatcher:
 
     # --- For `RequestContext` ---
 
-    def said(self, context: RequestContext, actor: str, message: Message) -> None:
+    def queue_message(self, context: RequestContext, actor: str, message: Message) -> None:
         self._connections.by_route[context.session.route].messages.append((context, actor, message))
 
     def yielded(self, context: RequestContext) -> None:

@@ -36,7 +36,7 @@ class Dispatch(Protocol):
 
     state: ListenerState
 
-    def said(self, context: RequestContext, actor: str, message: Message) -> None:
+    def queue_message(self, context: RequestContext, actor: str, message: Message) -> None:
         """Queue a message for an actor."""
 
     def answered(self, context: RequestContext, answer: object) -> None:
@@ -109,7 +109,7 @@ class RequestContext:
 
     def tell(self, actor: str, message: Message) -> None:
         """Send a message to an actor of this node. Its answers come back to this request, in order."""
-        self._dispatcher.said(self, actor, message)
+        self._dispatcher.queue_message(self, actor, message)
 
     async def answer(self, kind: type[T]) -> T:
         """Await the next answer."""

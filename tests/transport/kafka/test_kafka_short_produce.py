@@ -32,7 +32,7 @@ class Listener:
         self.now, self.messages, self.lines = 1.0, [], []
         self.refused, self.refusals = RefusedBatches(), RefusalLog(self.lines.append)
 
-    def said(self, context, actor, message):
+    def queue_message(self, context, actor, message):
         self.messages.append(message)
 
 
