@@ -91,7 +91,7 @@ class Message:
 # --- Reading the schemas
 
 
-def message(api: Api, load: typing.Callable[[int, int], type]) -> Message:
+def message(api: Api, load: typing.Callable[[int, int], type[typing.Any]]) -> Message:
     versions = range(api.least, api.newest + 1)
     by_version = {version: load(api.key, version) for version in versions}
     flexible = [version for version in versions if by_version[version].__flexible__]
@@ -124,7 +124,7 @@ def merged(names: list[str], more: list[str]) -> list[str]:
     return result
 
 
-def one_field(found: dict[int, dataclasses.Field]) -> Field:
+def one_field(found: dict[int, dataclasses.Field[object]]) -> Field:
     newest = found[max(found)]
     shape = classify_field(newest)
     is_array = isinstance(shape, EntityTupleField | PrimitiveTupleField)
@@ -147,7 +147,7 @@ def one_field(found: dict[int, dataclasses.Field]) -> Field:
     )
 
 
-def is_nullable(field: dataclasses.Field) -> bool:
+def is_nullable(field: dataclasses.Field[object]) -> bool:
     return typing.get_origin(field.type) in (typing.Union, types.UnionType) and type(None) in typing.get_args(
         field.type
     )

@@ -28,7 +28,7 @@ from pathlib import Path
 import dump_log
 
 from barnabas import Cluster, Consumer, Producer
-from barnabas.client import SendFuture
+from barnabas.client import SendFuture, TopicPartition
 
 MB = 1_000_000
 RETENTION = 50 * MB
@@ -119,8 +119,9 @@ def follow(bootstrap: str, topic: str, count: int) -> int:
                 print(f"the reader has waited 30 s after {expected} records")
                 return 1
             for record in records:
-                if record.offset != expected or int(record.value.rstrip(b".")) != expected:
-                    print(f"the reader found {record.offset}, {record.value[:12]!r} where {expected} was to come")
+                value = record.value or b""
+                if record.offset != expected or int(value.rstrip(b".")) != expected:
+                    print(f"the reader found {record.offset}, {value[:12]!r} where {expected} was to come")
                     return 1
                 expected += 1
     print(f"the reader has seen all {count} records")
@@ -165,10 +166,10 @@ def retention(megabytes: int, rate: float) -> int:
     return 0 if bounded and not seen and not load.failed and not late else 1
 
 
-def read_all(cluster: Cluster, topic: str) -> tuple[int, dict[bytes, bytes]]:
+def read_all(cluster: Cluster, topic: str) -> tuple[int, dict[bytes | None, bytes | None]]:
     """Return the number of records, and the last value of each key."""
     with cluster.consumer(topic, start="earliest") as consumer:
-        end, count, last = consumer.end_offsets([(topic, 0)])[topic, 0], 0, {}
+        end, count, last = consumer.end_offsets([(topic, 0)])[TopicPartition(topic, 0)], 0, {}
         while consumer.position(topic, 0) < end:
             for record in consumer.poll(10.0, 5000):
                 last[record.key] = record.value

@@ -22,12 +22,14 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 from confluent_kafka import Consumer as KafkaConsumer
 from confluent_kafka import Producer as KafkaProducer
 
 # The load runs this file with the earlier release, so it imports only what that release has.
 from barnabas import Admin, Consumer, Producer
+from barnabas.actors.messages.describe_cluster import PartitionDescription
 from barnabas.bench.kafka_connection import KafkaConnection
 from barnabas.client.errors import BarnabasError
 from barnabas.transport.kafka.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
@@ -112,14 +114,16 @@ class Load:
     def _read_native(self, bootstrap: str) -> None:
         with Consumer(bootstrap, "native", group="native", start="earliest") as consumer:
             while self._reading:
-                self.read["native"].update([int(record.value) for record in consumer.poll(0.2)])
+                self.read["native"].update([int(record.value or b"") for record in consumer.poll(0.2)])
 
     def _read_kafka(self, kafka: str) -> None:
         options = {"bootstrap.servers": kafka, "group.id": "kafka", "auto.offset.reset": "earliest", "log_level": 0}
         consumer = KafkaConsumer(options)
         consumer.subscribe(["kafka"])
         while self._reading:
-            self.read["kafka"].update([int(one.value()) for one in consumer.consume(500, 0.2) if not one.error()])
+            self.read["kafka"].update(
+                [int(one.value() or b"") for one in consumer.consume(500, 0.2) if not one.error()]
+            )
         consumer.close()
 
     def finish(self) -> dict[str, object]:
@@ -157,7 +161,7 @@ class Nodes:
         tables = [table.format(node, *places[3 * at : 3 * at + 3]) for at, node in enumerate(NODES)]
         (directory / "cluster.toml").write_text("".join(tables))
 
-    def python(self, release: str, *words: object, **options: object) -> subprocess.Popen[bytes]:
+    def python(self, release: str, *words: object, **options: Any) -> subprocess.Popen[bytes]:  # noqa: ANN401
         environment = {**os.environ, "PYTHONPATH": str(self._sources[release])}
         environment["BARNABAS_UNDECODABLE"] = str(self.undecodable)
         return subprocess.Popen([sys.executable, *map(str, words)], cwd=self.directory, env=environment, **options)
@@ -193,7 +197,7 @@ def broker_epochs(admin: Admin) -> dict[int, int]:
     return {broker.broker: broker.epoch for broker in admin.describe_cluster().brokers if not broker.fenced}
 
 
-def partitions(admin: Admin) -> list:
+def partitions(admin: Admin) -> list[PartitionDescription]:
     return [partition for topic in admin.describe_cluster().topics for partition in topic.partitions]
 
 

@@ -40,6 +40,12 @@ HERE = Path(__file__).resolve().parent
 CASES = vars(cluster_cases) | vars(group_cases) | vars(record_cases) | vars(topic_cases)
 
 
+def offsets_partitions() -> int:
+    topic = internal_topic(GROUP_OFFSETS)
+    assert topic is not None
+    return topic.partitions
+
+
 @contextmanager
 def one_node() -> Iterator[tuple[str, str]]:
     """Run one node. Yield the address of broker 1, and that of the coordinator."""
@@ -55,7 +61,7 @@ def six_nodes() -> Iterator[tuple[str, str]]:
         first, second, _ = cluster.kafka.split(",")
         with closing(Scene(first, second)) as scene:
             scene.until(lambda found: not found.coordinators[0].error_code, "FindCoordinator", coordinator_keys=["g"])
-            partitions = range(internal_topic(GROUP_OFFSETS).partitions)
+            partitions = range(offsets_partitions())
             cluster.admin().reassign({(GROUP_OFFSETS, index): [2, 3] for index in partitions})
             scene.until(lambda found: not found.topics, "ListPartitionReassignments", topics=None)
             cluster.admin().elect_leaders()
@@ -112,7 +118,7 @@ def main() -> int:
         parser.error(f"Barnabas does not advertise {', '.join(sorted(unknown))}")
     if arguments.record:
         try:
-            partitions = str(internal_topic("__consumer_offsets").partitions)
+            partitions = str(offsets_partitions())
             with ApacheKafka(properties={"offsets.topic.num.partitions": partitions}, heap="256M") as kafka:
                 save(ask_all(kafka.bootstrap, kafka.bootstrap, shown()), arguments.answers)
         except KafkaUnavailable as error:

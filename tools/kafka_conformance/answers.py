@@ -9,6 +9,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
+from typing import cast
 
 from scene import PREFIX
 
@@ -37,7 +38,7 @@ def comparable(value: object, prefix: str) -> object:
                 name: field for name, field in fields.items() if field == "set" or field != _field(blank, name, prefix)
             }
         case [Schema(), *_]:
-            return _by_name([comparable(element, prefix) for element in value]) or []
+            return _by_name([cast("dict[str, object]", comparable(element, prefix)) for element in value]) or []
         case list():
             return [comparable(element, prefix) for element in value]
         case bytes():
@@ -54,7 +55,9 @@ def _field(structure: Schema, name: str, prefix: str) -> object:
         return (None if isinstance(value, bytes) else value) if absent else "set"
     if name == "records" and value is not None:
         batches = [bytes(value[start : start + header.size]) for start, header in iter_headers(value)]
-        return [f"{record.offset} {record.key} {record.value}" for batch in batches for record in decode_batch(batch)]
+        return [
+            f"{record.offset} {record.key!r} {record.value!r}" for batch in batches for record in decode_batch(batch)
+        ]
     return comparable(value, prefix)
 
 

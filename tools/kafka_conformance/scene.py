@@ -107,15 +107,18 @@ class Scene:
         """Return the id of a topic. The unknown name has an unknown id, and the empty name has zeros."""
         if name == self.unknown:
             return UNKNOWN_ID
-        return self.ask("Metadata", topics=[dict(name=name)], allow_auto_topic_creation=False).topics[0].topic_id
+        metadata = self.ask("Metadata", topics=[dict(name=name)], allow_auto_topic_creation=False)
+        return bytes(metadata.topics[0].topic_id)
 
     def new_producer(self) -> int:
-        return self.until(lambda given: not given.error_code, "InitProducerId", transactional_id=None).producer_id
+        answer = self.until(lambda given: not given.error_code, "InitProducerId", transactional_id=None)
+        return int(answer.producer_id)
 
     def batch(self, **header: int) -> bytes:
         """Return a batch of three records, of which the second has no key."""
         records = [Record(b"k", b"a"), Record(None, b"b"), Record(b"k", b"c")]
-        return encode_batch(records, **{"timestamp": self.now_ms, **header})
+        fields: dict[str, Any] = {"timestamp": self.now_ms, **header}
+        return encode_batch(records, **fields)
 
     def await_coordinator(self) -> None:
         """Wait until the broker coordinates groups in all partitions of `__consumer_offsets`."""
