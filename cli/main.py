@@ -48,6 +48,7 @@ _REFUSALS = (
     ("transport.errors", "TransportError"),
     ("cli.common.arguments", "WrongUsage"),
 )
+A_BUG = "this is a bug in Barnabas"
 _ADVICE = {
     errno.ENOSPC: "; free some space, or choose another place",
     errno.EDQUOT: "; free some space, or choose another place",
@@ -116,7 +117,7 @@ def _failed(error: Exception) -> int:
         last = traceback.extract_tb(error.__traceback__)[-1]
         place = f"{os.path.basename(last.filename)}, line {last.lineno}"
         sentence = (
-            f"this is a bug in Barnabas, not a wrong argument: {type(error).__name__}: {error} ({place}); "
+            f"{A_BUG}, not a wrong argument: {type(error).__name__}: {error} ({place}); "
             f"please report it, with what {TRACEBACK}=1 prints before this"
         )
         code = 70

@@ -139,6 +139,6 @@ def test_no_transcript_has_a_traceback_or_a_path_of_this_machine() -> None:
         text = path.read_text("utf-8")
         assert text.startswith("# ")
         assert "Traceback" not in text
-        assert "mistake in Barnabas" not in text
+        assert main.A_BUG not in text
         assert str(Path.home()) not in text.replace("/home/me", "")
         assert "/tmp/barnabas-" not in text

@@ -11,6 +11,10 @@ from itertools import count
 import pytest
 
 from barnabas import Admin, AsyncAdmin, AsyncConsumer, Cluster, Consumer
+from barnabas.actors.clients import leader_assignor
+from barnabas.actors.groups.records import grouped
+from barnabas.actors.messages.envelope import Partition
+from barnabas.actors.messages.groups import Plan, PlanShare, PlanTask
 from barnabas.client import ConsumerRecord, TopicPartition
 from barnabas.client.errors import GroupNotEmpty, NotAMember, UnknownGroup, UnknownTopic
 
@@ -180,12 +184,29 @@ def test_a_static_member_that_comes_back_gets_the_same_again(cluster: Cluster, t
             assert len(other.assignment()) == 2
 
 
-def test_the_oldest_member_may_assign(cluster: Cluster, topic: str, group: str) -> None:
-    with (
-        cluster.consumer(topic, group=group, assignor="leader") as one,
-        cluster.consumer(topic, group=group, assignor="leader") as two,
-    ):
-        until(lambda: len(one.assignment()) == len(two.assignment()) == 2, one, two)
+def test_the_oldest_member_may_assign(
+    cluster: Cluster, topic: str, group: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assign, asked = leader_assignor.assign_as_leader, set()
+
+    def member(name: str) -> Consumer:
+        def unevenly(task: PlanTask) -> Plan:
+            """Give two members one and three partitions, as no assignor of the coordinator would."""
+            asked.add(name)
+            if len(task.members) == 1:
+                return assign(task)
+            places = [Partition(task.topics[0].id, index) for index in range(4)]
+            shares = zip(task.members, (places[:1], places[1:]), strict=True)
+            return Plan(task.group_epoch, [PlanShare(to.member, grouped(frozenset(share))) for to, share in shares])
+
+        monkeypatch.setattr(leader_assignor, "assign_as_leader", unevenly)
+        return cluster.consumer(topic, group=group, assignor="leader")
+
+    with member("oldest") as one:
+        until(lambda: len(one.assignment()) == 4, one)
+        with member("newest") as two:
+            until(lambda: {len(one.assignment()), len(two.assignment())} == {1, 3}, one, two)
+            assert asked == {"oldest"}
 
 
 def test_a_topic_that_is_missing_is_told_once_and_read_when_it_is_there(cluster: Cluster, group: str) -> None:

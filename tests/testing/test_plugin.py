@@ -120,7 +120,9 @@ def test_a_suite_without_the_fixtures_imports_only_the_plugin(tmp_path):
     tests = """
         import sys
         def test_modules():
-            heavy = ("barnabas.", "asyncio", "zmq", "msgspec")
+            heavy = ("barnabas.", "zmq", "msgspec")
+            if not hasattr(sys.modules.get("pdb"), "asyncio"):  # pytest imports pdb, which needs asyncio from 3.14 on
+                heavy += ("asyncio",)
             assert {m for m in sys.modules if m.startswith(heavy)} == {"barnabas.testing", "barnabas.testing.plugin"}
     """
     assert "1 passed in" in run(tmp_path, tests)

@@ -1,5 +1,6 @@
 """Each event is written once, in order, to files of limited size, and is in the catalogue."""
 
+import errno
 import json
 import os
 import re
@@ -99,13 +100,22 @@ def test_a_line_that_was_cut_off_spoils_no_other(tmp_path: Path) -> None:
     assert brokers(tails.poll()) == [2]
 
 
-def test_an_event_that_finds_the_disk_full_is_not_kept(tmp_path: Path) -> None:
-    if not Path("/dev/full").exists():
-        pytest.skip("this system has no /dev/full")
-    (tmp_path / "events.jsonl").symlink_to("/dev/full")
+@pytest.mark.parametrize("code", [errno.ENOSPC, errno.EDQUOT])
+def test_an_event_that_finds_the_disk_full_is_not_kept(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, code: int
+) -> None:
+    def refuse(descriptor: int, data: bytes) -> int:
+        raise OSError(code, os.strerror(code))
+
     file = EventFile(tmp_path, 1)
-    file.write(CONTROLLER, fenced(1))
+    first = file.write(CONTROLLER, fenced(1))
+    with monkeypatch.context() as full:
+        full.setattr(os, "write", refuse)
+        refused = file.write(CONTROLLER, fenced(2))
+    last = file.write(CONTROLLER, fenced(3))
     file.close()
+    assert json.loads(refused)["fields"]["broker"] == 2  # for clients that follow the events
+    assert (tmp_path / "events.jsonl").read_bytes().splitlines() == [first, last]
 
 
 def test_the_events_of_all_nodes_are_shown_in_the_order_of_time(

@@ -28,8 +28,12 @@ def test_a_pause_lasts_while_somebody_reads(monkeypatch: pytest.MonkeyPatch) -> 
     assert time.monotonic() - before >= 0.05
 
 
-def test_a_file_and_nothing_at_all_are_waited_with(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("closed", [False, True])
+def test_a_pause_lasts_when_the_output_is_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, closed: bool) -> None:
     with (tmp_path / "out").open("w") as out:
         monkeypatch.setattr(sys, "stdout", out)
-        pause(0.01)
-    pause(0.01)  # the pipe is closed now
+        if closed:
+            out.close()
+        before = time.monotonic()
+        pause(0.05)
+    assert time.monotonic() - before >= 0.05

@@ -78,8 +78,11 @@ def record_bytes(delta: bytes, key: bytes = b"\1", value: bytes = b"\0") -> byte
     return varint(len(content)) + content
 
 
-def test_every_length_of_up_to_three_bytes_is_skipped_exactly() -> None:
-    for length in range(8_200):
+def test_lengths_of_one_to_four_bytes_are_skipped_exactly() -> None:
+    """All lengths of one and two bytes. Of longer ones each bit, and both sides of each power of two."""
+    longer = [(1 << bit) + step for bit in range(13, 22) for step in (-1, 0, 1, 64, 8_191)]
+    assert {len(varint(length)) for length in longer} == {2, 3, 4}
+    for length in [*range(8_200), *longer]:
         field = varint(length) + bytes(length)
         assert scan_records(record_bytes(b"\0", field, field), 1) == Scan(0, 0, False)
 
