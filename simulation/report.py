@@ -10,6 +10,7 @@ import msgspec
 from .history import Op
 from .schedule import Schedule
 from .swarm import Swarm
+from .swarm_draw import RELEASED_NAMES
 
 
 class Report(msgspec.Struct, kw_only=True):
@@ -59,7 +60,8 @@ def summary(reports: Sequence[Report]) -> dict[str, object]:
     premises, faults, network, happened = (Counter[str]() for _ in range(4))
     for report in reports:
         premises.update(report.premises)
-        faults.update(report.faults)
+        for kind, count in report.faults.items():
+            faults[RELEASED_NAMES.get(kind, kind)] += count
         network.update(report.network)
         happened.update(report.happened)
     simulated, cpu = sum(report.simulated_s for report in reports), sum(report.cpu_s for report in reports)

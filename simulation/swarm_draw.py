@@ -75,7 +75,7 @@ SEQUENCES = (
 )
 """All fault sequences. An intense run uses one or a few of them."""
 
-STREAM_NAMES = {
+RELEASED_NAMES = {
     "corrupt_first_to_restart": "rotten_first",
     "stale_metadata": "uninformed",
     "lagging_follower_failover": "uneven",
@@ -97,7 +97,9 @@ STREAM_NAMES = {
     "cascading_leader_crashes": "besieged_leaders",
     "broker_cut_from_controllers": "ungoverned",
 }
-"""The random numbers of a move follow from its name. These use their former names, so seeds keep their runs."""
+"""The names that these moves had in release 0.2.0. They stay the keys in `--json`, and the names from which their
+random numbers follow, so that seeds keep their faults.
+"""
 
 
 def _maybe(random: Random, high: float) -> float:
@@ -270,12 +272,12 @@ def _weights(streams: Streams, sure: Sequence[Sequence[str]]) -> dict[str, float
     for name in MOVES:
         if name in INTENSE_ONLY:
             continue
-        random = streams.random(f"swarm/move/{STREAM_NAMES.get(name, name)}")
+        random = streams.random(f"swarm/move/{RELEASED_NAMES.get(name, name)}")
         if random.random() < 0.5:
             weights[name] = random.uniform(0.2, 1.0)
     for group in sure:
         if not any(name in weights for name in group):
-            stream = STREAM_NAMES.get(group[0], group[0])
+            stream = RELEASED_NAMES.get(group[0], group[0])
             weights[streams.random(f"swarm/sure/{stream}").choice(group)] = 1.0
     return weights
 

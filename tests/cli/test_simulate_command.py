@@ -9,6 +9,7 @@ import pytest
 
 from barnabas.cli.main import main
 from barnabas.cli.simulate import command
+from barnabas.simulation.report import summary
 from barnabas.simulation.run import Options, simulate
 from barnabas.simulation.schedule import Schedule
 
@@ -79,3 +80,9 @@ def test_fresh_seeds_are_new_each_time_and_can_be_run_again(capsys, tmp_path):
     seeds = first.rpartition("--seeds ")[2].rstrip(")")
     again = printed("--seeds", seeds, "--save", str(tmp_path))
     assert again[1].partition(" events")[0] == result.partition(" events")[0]
+
+
+def test_renamed_faults_keep_their_released_keys_in_json():
+    report = simulate(1, 0.1, Options(settle=False))
+    report.faults = {"flapping_leaders": 2, "crash": 1}
+    assert summary([report])["faults_by_kind"] == {"crash": 1, "seesaw": 2}
