@@ -48,6 +48,7 @@ from ..messages.produce import GiveProducerId, Produce
 from ..messages.replication import Fetch, Fetched, Synced
 from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
+from ..metadata.image import MetadataImage
 from ..replication.fetch_sessions import FetchSessionTimer, HighWatermarkTimer
 from ..replication.fetcher import FetcherTimer, RestTimer
 from ..replication.fetchers import Fetchers
@@ -156,7 +157,6 @@ class Broker(Actor):
         )
         self.metadata = MetadataFollower(config.cluster_id, self.controllers)
         self.metadata.image.static_configs = config.static_configs
-        self.image = self.metadata.image  # the committed metadata as this broker has applied it
         self.replica_manager = Replicas(config.id)
         self.replicas = self.replica_manager.open
         self.roles = RoleChanges(config.id, config.roles_at_once, self, self._advance, self._touched)
@@ -242,6 +242,11 @@ class Broker(Actor):
         self._serving = False  # the metadata is applied beyond this broker's own registration
 
     # --- State for other parts of the node ---
+
+    @property
+    def image(self) -> MetadataImage:
+        """The committed metadata as this broker has applied it. A snapshot replaces the object, so do not keep it."""
+        return self.metadata.image
 
     @property
     def broker_epoch(self) -> int:

@@ -39,7 +39,6 @@ from .writes import Writes
 class BrokerParts(Protocol):
     """The parts of a broker that a role change concerns."""
 
-    image: MetadataImage
     replicas: dict[Partition, Replica]
     replica_manager: Replicas
     offline_replicas: OfflineReplicas
@@ -54,6 +53,8 @@ class BrokerParts(Protocol):
     record_deletion: RecordDeletion
     coordinator_logs: CoordinatorLogs
 
+    @property
+    def image(self) -> MetadataImage: ...
     @property
     def broker_epoch(self) -> int: ...
 
