@@ -7,6 +7,8 @@ import os
 import socket
 import threading
 from collections.abc import Iterator
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -36,6 +38,8 @@ id = 3
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     """Three brokers. After the test the fixture checks that no thread, descriptor or file remains."""
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    if find_spec("uvloop") is not None:
+        import_module("uvloop").new_event_loop().close()  # libuv opens one pipe per process, with its first loop
     threads, descriptors = set(threading.enumerate()), open_descriptors()
     with Cluster(config=parse(IMPATIENT), isolation="thread") as running:
         yield running
