@@ -274,6 +274,7 @@ class Controller(Actor):
             self.write_queue.submit(write, ctx)
 
     def _on_peer_gone(self, sender: Address, gone: PeerGone, ctx: Context) -> None:
+        self.level_changes.on_peer_gone(gone.node)
         self.raft.on_message(sender, gone, ctx)
         if self.registrations is None:
             # The active controller may have failed with that node; then this one may be elected, and needs the report.

@@ -24,6 +24,7 @@ class LevelChanges:
 
     def __init__(self, me: int, voters: VoterSet, sessions: BrokerSessions) -> None:
         self._other_voters = voters.without(me)
+        self._endpoints = voters.endpoints
         self._sessions = sessions
         self._voters: dict[int, tuple[Millis, int]] = {}  # the time of the last fetch, and the level
         self._brokers: dict[int, tuple[Incarnation, int]] = {}  # the process of the last heartbeat, and the level
@@ -31,6 +32,10 @@ class LevelChanges:
     def on_fetch(self, voter: int, level: int, now: Millis) -> None:
         if voter in self._other_voters:
             self._voters[voter] = (now, level)
+
+    def on_peer_gone(self, node: str) -> None:
+        """A node has ended, and may return with any release."""
+        self._voters = {voter: heard for voter, heard in self._voters.items() if self._endpoints[voter] != node}
 
     def on_heartbeat(self, beat: BrokerHeartbeat, level: int, image: MetadataImage) -> None:
         state = image.brokers.get(beat.broker)

@@ -9,6 +9,7 @@ from barnabas.actors.controller.write_queue import ControllerResult, WriteReques
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, node_of
 from barnabas.actors.messages.admin import AdminDone, RaiseLevel
+from barnabas.actors.messages.envelope import PeerGone
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import LevelRaised, ProducerIdsTaken
 from barnabas.actors.quorum.voters import Voter, VoterSet
@@ -81,6 +82,18 @@ def test_every_voter_must_have_fetched_lately_and_know_the_level() -> None:
     assert changes.obstacle(2, image, ctx) is None
     ctx.sleep(3000)
     assert changes.obstacle(2, image, ctx).startswith("controller 2 does not answer")
+
+
+def test_a_voter_that_has_just_ended_keeps_the_level_down() -> None:
+    scene = Scene()
+    voters = VoterSet({number: Voter(f"c{number}", f"d{number}") for number in (1, 2)})
+    changes = scene.controller.level_changes = LevelChanges(1, voters, scene.controller.sessions)
+    changes.on_fetch(2, 2, scene.ctx.now)
+    assert ask(scene, validate_only=True).error is ErrorCode.NONE
+    scene.say(PeerGone("c2", Incarnation(0), disconnected_at=scene.ctx.now))
+    assert "controller 2 does not answer" in ask(scene).reason
+    changes.on_fetch(2, 2, scene.ctx.now)
+    assert ask(scene).error is ErrorCode.NONE
 
 
 def test_a_record_of_a_later_level_is_never_appended(monkeypatch: pytest.MonkeyPatch) -> None:
