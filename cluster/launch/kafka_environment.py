@@ -6,6 +6,7 @@ be encrypted would be open, and the nodes of a cluster would each become a clust
 
 import socket
 from collections.abc import Mapping
+from pathlib import Path
 
 from msgspec.structs import asdict, replace
 
@@ -13,7 +14,7 @@ from ..config.addresses import Endpoint, parse_address
 from ..config.loading import ConfigError, local
 from ..config.overrides import VARIABLES, with_variables
 from ..config.settings import KAFKA_PORT, NodeConfig
-from ..directory.layout import FormattedCluster, Listener
+from ..directory.layout import FormattedCluster, Listener, read_formatted
 from .supervisor import prepare
 
 LISTENERS = "KAFKA_LISTENERS"
@@ -41,6 +42,8 @@ def prepare_broker(environment: Mapping[str, str], data: str) -> FormattedCluste
     _refuse_several_nodes(environment)
     listeners = read_listeners(environment)
     config = with_variables(local(1, data=data), environment)
+    if (stored := read_formatted(Path(data))) is not None:
+        config = config.with_level(stored.config.cluster.level)
     node = replace(config.nodes[0], kafka=listeners[0].address, advertised=listeners[0].advertised)
     return _ContainerCluster(**asdict(prepare(replace(config, nodes=(node,)))), listeners=listeners)
 

@@ -21,8 +21,9 @@ from hypothesis import strategies as st
 
 from barnabas.cli import main
 from barnabas.cluster.config.addresses import Endpoint, free_ports, parse_address
-from barnabas.cluster.config.loading import ConfigError
+from barnabas.cluster.config.loading import ConfigError, local
 from barnabas.cluster.config.shipped import CONFIGS
+from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.launch.kafka_environment import ADVERTISED, LISTENERS, PROTOCOLS, prepare_broker, read_listeners
 from support.real_clusters import home
 
@@ -97,6 +98,14 @@ def test_wrong_variables_are_refused_before_anything_is_written(tmp_path, enviro
     with pytest.raises(ConfigError, match=sentence):
         prepare_broker(environment, str(tmp_path))
     assert not os.listdir(tmp_path)
+
+
+@pytest.mark.parametrize(("pin", "wanted"), [(1, 1), ("newest", 2)])
+def test_a_start_keeps_the_pinned_level_of_the_data_directory(tmp_path, pin, wanted):
+    format_cluster(local(1, data=str(tmp_path)).with_level(pin))
+    [port] = free_ports([Endpoint("127.0.0.1", 0)])
+    formatted = prepare_broker({LISTENERS: f"PLAINTEXT://{port.plain}"}, str(tmp_path))
+    assert (formatted.config.cluster.level, formatted.wanted_level) == (pin, wanted)
 
 
 @seed(1)
