@@ -37,7 +37,7 @@ class ChurnReport(msgspec.Struct, frozen=True):
 
     seconds: float
     records: int
-    given: int
+    given: int  # the records that all members got, with repetitions
     blows: dict[str, int]
     fenced: int
     skipped: int

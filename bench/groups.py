@@ -36,7 +36,7 @@ class GroupReport(msgspec.Struct, frozen=True):
     """The output of `bench group --json`. Times are in milliseconds."""
 
     machine: Machine
-    first_ever_ms: float
+    first_ever_ms: float  # until the first group of the cluster has its first record
     first_ms: list[float]
     first_p50_ms: float
     members: int

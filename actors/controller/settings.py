@@ -13,7 +13,7 @@ class ControllerConfig(msgspec.Struct, frozen=True):
     broadcasts: dict[int, str]
     session_ms: int = 3000
     heartbeat_ms: int = 250
-    snapshot_records: int = 20_000
+    snapshot_records: int = 20_000  # the number of metadata records between two snapshots
     default_partitions: int = 1
     default_replication: int = 1
     default_configs: dict[str, str] = {}

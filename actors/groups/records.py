@@ -163,7 +163,7 @@ class ClassicMember(msgspec.Struct, frozen=True, array_like=True):
     session_timeout_ms: int
     protocols: list[JoinProtocol]
     assignment: bytes
-    grace_ms: int | None = None
+    grace_ms: int | None = None  # how soon after its connection has closed it is removed; None: only by its session
 
 
 class ClassicValue(msgspec.Struct, frozen=True, array_like=True):

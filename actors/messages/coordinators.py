@@ -76,5 +76,5 @@ class InternalTopicCreated(Message, frozen=True):
     id: int
     error: ErrorCode
     topic_id: TopicId = TopicId("")
-    leader: int = -1
+    leader: int = -1  # the id of the active controller; -1: not known
     reason: str = ""

@@ -162,7 +162,7 @@ class Replica:
         self._hw = min(max(hw, log.start), log.end)
         self.min_insync = min_insync
         self.max_message_bytes = max_bytes
-        self.record_rules = RecordRules()
+        self.record_rules = RecordRules()  # the topic configs that a leader applies to each new batch
         self.leader = -1
         self.leader_epoch = -1
         self.leading: PartitionLeaderRole | None = None  # the state as leader, if this broker leads

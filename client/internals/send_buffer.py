@@ -48,7 +48,7 @@ class _Run:
         self.index = index
         self.keys: list[bytes | None] = []
         self.values: list[bytes | None] = []
-        self.tokens: list[object] = []
+        self.tokens: list[object] = []  # for each record, the object with which its outcome is reported
         self.sizes: list[int] = []
         self.odd: dict[int, Odd] = {}
 

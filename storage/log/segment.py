@@ -253,7 +253,7 @@ class Segment:
         self.base = base
         # A replacement of other segments has another name until it is finished (`segment_swap`).
         self.path = log_path(directory, base)
-        self.interval = interval
+        self.interval = interval  # the bytes between two index entries: `index.interval.bytes`
         self.created: Generation | None = None  # None until the file exists
         self.size = 0
         self.end = base
