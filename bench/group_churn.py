@@ -38,8 +38,8 @@ class ChurnReport(msgspec.Struct, frozen=True):
     seconds: float
     records: int
     given: int  # the records that all members got, with repetitions
-    blows: dict[str, int]
-    fenced: int
+    blows: dict[str, int]  # how often each kind of fault was injected
+    fenced: int  # how often a member reported that it was fenced
     skipped: int
     given_again: int
     owned_twice: int

@@ -37,14 +37,14 @@ class GroupReport(msgspec.Struct, frozen=True):
 
     machine: Machine
     first_ever_ms: float  # until the first group of the cluster has its first record
-    first_ms: list[float]
+    first_ms: list[float]  # for each later group: until its first record
     first_p50_ms: float
     members: int
     partitions: int
     joins_settled_ms: float  # from the last join until all assignments are final
-    deaths_ms: list[float]
+    deaths_ms: list[float]  # for each killed member: until others have read from all of its partitions
     death_worst_ms: float
-    coordinator_ms: list[float]
+    coordinator_ms: list[float]  # for each killed coordinator: the longest time without a commit
     coordinator_worst_ms: float
 
 

@@ -52,8 +52,8 @@ class Growth(msgspec.Struct, frozen=True):
     unit: str
     sizes: list[int]
     seconds: list[float]
-    exponent: float
-    wanted: float
+    exponent: float  # the time grows as the size to this power
+    wanted: float  # the largest acceptable exponent
 
     def sentence(self) -> str:
         """Return the result as one line of text."""

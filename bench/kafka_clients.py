@@ -56,9 +56,9 @@ class KafkaReport(msgspec.Struct, frozen=True):
     load: KafkaLoad
     produced: Moved
     consumed: Moved
-    consumed_unpaused: Moved
+    consumed_unpaused: Moved  # with fetch.queue.backoff.ms=10
     first_classic_ms: list[float]  # empty for other brokers
-    first_consumer_ms: list[float]
+    first_consumer_ms: list[float]  # until the first record of a new group with group.protocol=consumer
     failed: int
 
 

@@ -42,7 +42,7 @@ class Latency(msgspec.Struct, frozen=True):
     worst_ms: float
     late_p99_ms: float  # the delay of the generator for the oldest record that was due
     late_worst_ms: float
-    late_last_ms: float
+    late_last_ms: float  # the delay of the generator at the end of the run
     moved: Moved
     failed: int = 0
 

@@ -34,12 +34,12 @@ class PlacementFigures(msgspec.Struct, frozen=True):
     brokers: int
     most: float
     added: float  # the share that moves when a broker is added
-    added_most: float
+    added_most: float  # `most` after a broker is added
     removed: float  # the share that moves when a broker is removed
     removed_own: float  # the share that the removed broker had
-    removed_most: float
-    robin_added: float
-    robin_removed: float
+    removed_most: float  # `most` after a broker is removed
+    robin_added: float  # `added` with round robin
+    robin_removed: float  # `removed` with round robin
 
 
 def measure(brokers: int, topics: int = TOPICS, partitions: int = PARTITIONS) -> PlacementFigures:

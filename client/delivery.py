@@ -122,13 +122,13 @@ class DeliveryCallbacks:
     def __init__(self, guard: ForkGuard, send_buffer: SendBuffer, on_error: OnError | None) -> None:
         self.guard = guard
         self.changed = threading.Condition()
-        self.end = Reply()
+        self.end = Reply()  # set when the client has closed
         # called with the finished futures of each batch
         self.listener: Callable[[Sequence[object]], None] | None = None
         self._send_buffer = send_buffer
         self._on_error = on_error
         self._drained: list[SendFuture] = []  # all open futures that the actor has, and some finished ones
-        self._prune_at = RUN
+        self._prune_at = RUN  # the length at which `_drained` is pruned next
 
     def drain(self, *, again: bool) -> Sequence[SendRows]:
         """Give the actor the next records of the buffer, and remember their futures for `fail_all`."""

@@ -38,7 +38,7 @@ class PartitionBuffer:
     """The state of one partition on the application's side."""
 
     def __init__(self) -> None:
-        self.generation = 0
+        self.generation = 0  # tells chunks from before a seek or a new assignment from current ones
         self.position = -1  # offset of the next record that the application will get; -1: not known yet
         # the actor's position, if it is higher than the offset after the last record (for example after control
         # batches)
@@ -57,7 +57,7 @@ class FetchBuffer:
         self.errors: deque[BarnabasError] = deque()
         # called after each notification of `changed`, because asyncio tasks cannot wait for a condition
         self.listener: Callable[[], None] | None = None
-        self.end = Reply()
+        self.end = Reply()  # set when the client has closed
 
     def buffer_of(self, topic: str, partition: int) -> PartitionBuffer:
         return self.partitions.setdefault(TopicPartition(topic, partition), PartitionBuffer())

@@ -26,7 +26,7 @@ class _FactQueue:
     """Receives facts on the I/O thread, and passes them to the application."""
 
     def __init__(self, facts: SimpleQueue[Fact], wake: Callable[[Fact], None] | None) -> None:
-        self.end = Reply()
+        self.end = Reply()  # set when the client has closed
         self._facts = facts
         self._wake = wake
 

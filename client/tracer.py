@@ -56,8 +56,8 @@ class RecordTrace(msgspec.Struct, frozen=True):
 
 
 class _Answer(NamedTuple):
-    asked: float
-    came: float
+    asked: float  # when the request was sent
+    came: float  # when the answer arrived
     measure: ReplicaMeasure | None
 
 
@@ -65,7 +65,7 @@ class _TraceRecorder:
     """Notes the time of each event of a trace on the I/O thread."""
 
     def __init__(self) -> None:
-        self.end = Reply()
+        self.end = Reply()  # set when the client has closed
         self.begin(Reply())
 
     def begin(self, reply: Reply) -> None:

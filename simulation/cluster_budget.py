@@ -40,7 +40,7 @@ class ClusterBudget(Budget):
         self._run = run
         # the last broker that lost power, and its broker epoch at that time
         self._unproven: tuple[str, int] | None = None
-        self._spoilt: set[str] = set()
+        self._spoilt: set[str] = set()  # the hosts whose stored data a fault has damaged
         # brokers with a replaced disk, and their last broker epoch with the old disk
         self._replaced: dict[int, int] = {}
 

@@ -74,7 +74,9 @@ class Nemesis(NullObserver):
         self.faults: Counter[str] = Counter()  # by kind; without the consequences of the faults
         self.healed = False
         self._record = record
+        # By host: draws how long it stays down.
         self._downs: dict[str, Random] = {name: world.random(f"nemesis/down/{name}") for name in servers}
+        # By host: draws whether and when it is restarted if it is crippled.
         self._supervisor: dict[str, Random] = {name: world.random(f"nemesis/supervisor/{name}") for name in servers}
         self._down: set[str] = set()  # servers that are down and will be restarted
         self._dead: frozenset[str] = frozenset()  # servers that stay down until the end

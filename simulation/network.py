@@ -37,7 +37,7 @@ NEVER: Micros = 1 << 62
 class NetworkRates(msgspec.Struct, frozen=True):
     """The properties of the network in one run. Probabilities are for each message."""
 
-    stream: bool = True
+    stream: bool = True  # links behave like TCP connections; False: like datagrams
     min_us: int = 100
     mean_us: int = 400
     far_links: float = 0.0  # probability that a link is slower by a factor of up to `far_scale`
@@ -47,7 +47,7 @@ class NetworkRates(msgspec.Struct, frozen=True):
     old_duplicate: float = 0.0  # datagrams only: a copy up to `old_us` later
     old_us: int = 10_000_000
     broadcast_loss: float = 0.0
-    clog: float = 0.0
+    clog: float = 0.0  # probability that the link stalls, for `clog_us` on average
     clog_us: int = 500_000
     holds: float = 0.0  # probability that messages into a cut stream arrive after the cut
     connect_loss: float = 0.0  # only streams: probability that a new connection loses its first messages
@@ -88,15 +88,15 @@ class HostileNetwork:
         self._copies = streams.random("network/copies")
         self._clogs = streams.random("network/clog")
         self._scales = streams.random("network/scale")
-        self._scale: dict[Link, float] = {}
+        self._scale: dict[Link, float] = {}  # the factor by which each link is slower
         self._cuts: dict[Link, _Cut] = {}
         self._clogged: dict[Link, Micros] = {}
         self._last_broadcast: dict[Link, Micros] = {}
         self._connecting: dict[Link, Micros] = {}
-        self._deaf: dict[Link, Micros] = {}
+        self._deaf: dict[Link, Micros] = {}  # until when each link drops broadcasts
         self._under_way: dict[Link, deque[Micros]] = {}
         self._connects = streams.random("network/connects")
-        self._rests = streams.random("network/rests")
+        self._rests = streams.random("network/rests")  # draws for `left_over`
 
     # --- The interface for the world ---
 

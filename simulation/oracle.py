@@ -102,12 +102,12 @@ class Oracle:
 
     def __init__(self, checkers: Iterable[Checker]) -> None:
         self.checkers = list(checkers)
-        self.premises: Counter[str] = Counter()
+        self.premises: Counter[str] = Counter()  # how often the condition of each invariant was true
         self.events: Counter[str] = Counter()  # the number of events that actors emitted, by kind
         self.lossy: set[str] = set()  # hosts with a damaged disk, which may have lost flushed data
         self.lossy_voters: set[str] = set()  # hosts that may have lost flushed metadata too
         self._world: World | None = None
-        self._looked = (-1, "")
+        self._looked = (-1, "")  # the step and the host that the checkers saw last
         for checker in self.checkers:
             checker.oracle = self
         self._sent = [c for c in self.checkers if type(c).sent is not Checker.sent]

@@ -56,9 +56,9 @@ class _Shrinker:
         self._tell = tell
         self._left = runs
         self._used = 0
-        self._around = around
-        self._broken = ""
-        self._settle = True
+        self._around = around  # returns the context in which each run takes place
+        self._broken = ""  # the violation that a smaller schedule must still show
+        self._settle = True  # False: a run ends after the safety phase
         self._best: Report | None = None
 
     def shrink(self, schedule: Schedule) -> Shrunk | None:

@@ -55,8 +55,8 @@ class Watchdog:
 
     def __init__(self, world: BoundedWorld, slowest: float = SLOWEST, look_s: float = 0.2) -> None:
         self._world = world
-        self._slowest = slowest
-        self._look_s = look_s
+        self._slowest = slowest  # the most processor seconds that one simulated second may take
+        self._look_s = look_s  # the time between two checks
         self._over = threading.Event()
         self._lock = threading.Lock()
         self._watched = threading.get_ident()

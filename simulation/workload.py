@@ -56,7 +56,7 @@ Settings = dict[str, int | float | str | bool]
 class Command(msgspec.Struct, frozen=True, tag_field="do", tag=snake_case):
     """A request that an application makes with its client."""
 
-    of: ClassVar[str]
+    of: ClassVar[str]  # the name of the workload that carries it out
     """The name of the workload that executes the command."""
 
     def perform(self, workload: Workload) -> None:
@@ -90,6 +90,7 @@ class Workload:
         self.mortal: list[str] = []  # the clients whose process the nemesis may kill
         self.finished = False
         self.chance = run.world.random(f"workload/{self.name}")
+        # Whether commands are drawn at random, rather than replayed from a schedule.
         self._drawing = run.schedule is None
 
     # --- Phases ---

@@ -229,12 +229,13 @@ class Broker(Actor):
         self.cleaner = Cleaner(config.id, self.replicas, self.metadata, self._touched, self.roles.failed)
         self.record_deletion = RecordDeletion(config.id, served, self.metadata, self._start_moved, self.roles.failed)
         self.disk_space = DiskSpace(config.id)
+        # The replicas, a few per tick, for the check of their ISR and of damage.
         self._reviews = RoundRobin(self.replicas, REVIEWS_PER_TICK)
         self._unsynced: dict[Partition, None] = {}
         self._flushed = Generation(0)  # of the last flush
         self._flush_not_counted: dict[Partition, None] = {}  # logs that have not counted the last flush yet
         self._awaiting_metadata = AwaitingMetadata()
-        self._same_boot = False
+        self._same_boot = False  # whether the machine has not rebooted since the broker's last run
         self._boot_count = (
             0,
             Generation(0),

@@ -51,10 +51,10 @@ class CleanerTimer(PeriodicTimer, frozen=True):
 class _Choice(NamedTuple):
     """A log that may be cleaned. The largest one by this order is the most urgent."""
 
-    overdue: bool
-    ratio: float
+    overdue: bool  # its oldest dirty record is older than `max.compaction.lag.ms`
+    ratio: float  # the dirty share of its bytes
     partition: Partition
-    limit: int
+    limit: int  # the offset up to which it may be cleaned
 
 
 class Cleaner:

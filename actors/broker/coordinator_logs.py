@@ -56,7 +56,7 @@ class CoordinatorLogs:
         # By partition: the coordinator, the leader epoch, and the last reported high watermark.
         self._terms: dict[Partition, tuple[str, int, int]] = {}
         self._topics: dict[TopicId, TopicName] | None = None  # as last reported; None: nothing was reported yet
-        self._leased = Millis(-1)
+        self._leased = Millis(-1)  # the end of the broker's lease, as last reported to the coordinators
 
     # --- Leader epochs ---
 

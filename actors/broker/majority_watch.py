@@ -22,6 +22,7 @@ class MajorityWatch:
     def __init__(self, broker: int, lease_ms: int) -> None:
         self.lost_at = -1  # the wall time of the last message of an active controller; -1 while the majority exists
         self._broker = broker
+        # The silent ticks after which the majority counts as lost.
         self._patience = max(SILENT_TICKS, 2 * lease_ms // 1000)
         self._heard_at = -1  # by the wall clock; -1 before the first tick or message
         self._silent_ticks = 0

@@ -31,7 +31,7 @@ class Metrics:
         self._broker = broker
         self._replicas = replicas
         self._lifecycle = lifecycle
-        self._moment = 0
+        self._moment = 0  # a counter that dates changes, so that a request can ask only for newer ones
         # By partition: the last values, and the moment at which they changed.
         self._seen: dict[Partition, tuple[_Ends, int]] = {}
 

@@ -44,8 +44,8 @@ class OvertakingGuard:
 
     def __init__(self) -> None:
         self.without_topic = RefusedBatches[tuple[str, int]]()
-        self._repeated = RefusedBatches[Partition]()
-        self._perhaps_repeated = RefusedBatches[Partition]()
+        self._repeated = RefusedBatches[Partition]()  # refused batches that the producer will send again
+        self._perhaps_repeated = RefusedBatches[Partition]()  # those that only some Kafka clients send again
 
     def note_refusal(self, batch: ProduceBatch, error: ErrorCode, now: Millis, *, kafka_client: bool) -> None:
         """Let the producer's next batches wait for this one, if it may come again."""

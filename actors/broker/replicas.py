@@ -102,10 +102,10 @@ class NamelessLog(StorageError):
 class Collected(NamedTuple):
     """The new contents of the four checkpoint files, as far as this round has collected them."""
 
-    points: dict[PartitionKey, int]
+    points: dict[PartitionKey, int]  # recovery points
     watermarks: dict[PartitionKey, int]
-    starts: dict[PartitionKey, int]
-    cleaned: dict[PartitionKey, int]
+    starts: dict[PartitionKey, int]  # log start offsets
+    cleaned: dict[PartitionKey, int]  # the offsets up to which the logs are compacted
 
     @classmethod
     def nothing(cls) -> Collected:
@@ -123,11 +123,11 @@ class Replicas:
         self.unreadable: dict[PartitionKey, str] = {}  # directories that could not be read, with the reason
         self._read_errors: dict[PartitionKey, str] = {}  # errors of recovery jobs that `ensure` has not raised yet
         self.cache_budget = CacheBudget()
-        self._jobs: set[str] = set()
+        self._jobs: set[str] = set()  # the directories of the logs that are being recovered
         self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
         self._starts: dict[PartitionKey, int] = {}
-        self._cleaned: dict[PartitionKey, int] = {}
+        self._cleaned: dict[PartitionKey, int] = {}  # the offsets up to which the logs are compacted
         self._written_checkpoints: dict[str, dict[PartitionKey, int]] = {}
         self._collected = Collected.nothing()
         self._round_robin = RoundRobin(self.open, CHECKPOINTS_PER_TICK)

@@ -84,7 +84,7 @@ class Writes:
         self._on_failure = failed
         self.purgatory = ProducePurgatory()
         self.guard = OvertakingGuard()
-        self._expiring = False
+        self._expiring = False  # whether the timer for timeouts in the purgatory is running
 
     def produce(self, sender: Address, request: Produce, ctx: Context) -> None:
         """Append every batch, and answer those that need not wait."""

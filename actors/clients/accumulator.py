@@ -62,7 +62,7 @@ class Batch:
     def __init__(self, serial: int, partition: Partition, due: Millis, deadline: Millis, timestamp: Millis) -> None:
         self.serial = serial  # unique in one producer
         self.partition = partition
-        self.due = due
+        self.due = due  # when it stops lingering and is ready to be sent
         self.deadline = deadline
         self.timestamp = timestamp  # for records without a timestamp
         self.future_timestamps = (
@@ -71,10 +71,11 @@ class Batch:
         self.append_time = -1  # the leader's time, if the topic has LogAppendTime
         self.keys: list[bytes | None] = []
         self.values: list[bytes | None] = []
+        # By position in the batch: headers and timestamp of the records that have their own.
         self.odd: dict[int, Odd] = {}
         # None: a record has headers or a timestamp, so the slower encoder is needed.
         self.plain: PlainEncoder | None = PlainEncoder()
-        self.tokens: list[object] = []
+        self.tokens: list[object] = []  # for each record, the object with which its outcome is reported
         self.size = BATCH_OVERHEAD
         # Set when the batch is sent:
         self.base_sequence = -1

@@ -86,7 +86,7 @@ class _Reader:
         self.topic = topic
         self.index = index
         self.start = start
-        self.generation = generation
+        self.generation = generation  # tells chunks from before a seek or a new assignment from current ones
         self.partition: Partition | None = None  # None: the topic is not known
         self.position: int | None = None  # None: the start offset is not known yet
         self.request_id: int | None = None  # the only request whose answer counts
@@ -95,7 +95,7 @@ class _Reader:
         self.hw = -1
         self.not_before = Millis(0)
         self.attempt = 0
-        self.corrupt = 0
+        self.corrupt = 0  # the corrupt answers in a row
 
 
 class ConsumerActor(Actor):

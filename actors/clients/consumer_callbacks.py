@@ -31,7 +31,7 @@ class ConsumerSettings(msgspec.Struct, frozen=True):
     # The limit of one answer; larger answers would delay heartbeats on the same connection.
     fetch_max_bytes: int = 1 << 20
     request_timeout_ms: int = 3_000
-    topic_timeout_ms: int = 10_000
+    topic_timeout_ms: int = 10_000  # how long a topic may stay unknown
 
 
 class Chunk:
@@ -42,7 +42,7 @@ class Chunk:
     def __init__(self, topic: str, partition: int, generation: int, first: int, hw: int) -> None:
         self.topic = topic
         self.partition = partition
-        self.generation = generation
+        self.generation = generation  # tells chunks from before a seek or a new assignment from current ones
         self.first = first  # the consumer asked for records from this offset on
         self.next = first  # the offset at which the next chunk starts
         self.hw = hw

@@ -63,7 +63,7 @@ class AssignedPartition(NamedTuple):
     topic: str
     partition: int
     start: Start
-    generation: int
+    generation: int  # tells chunks from before a seek or a new assignment from current ones
 
 
 class ConsumerCoordinatorCallbacks(Protocol):

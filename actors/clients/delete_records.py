@@ -49,6 +49,7 @@ class _PendingDeletion:
     def __init__(self, command: RemoveRecords, now: Millis) -> None:
         self.command = command
         self.deadline = Millis(now + command.timeout_ms)
+        # From this time on, a topic that is still unknown counts as missing.
         self.unknown_at = Millis(now + min(UNKNOWN_MS if may_appear(command.topic) else 0, command.timeout_ms))
         self.starts: dict[int, int] = {}
         self.left: dict[_PartitionDeletion, None] = {}  # the partitions without an answer

@@ -26,7 +26,7 @@ class ForwardingAdmin(AdminActor):
 
     def __init__(self, endpoint: str, callbacks: AdminCallbacks) -> None:
         super().__init__(_OwnBroker([endpoint]), callbacks)
-        self._awake = False
+        self._awake = False  # whether the first command has arrived
 
     def on_start(self, ctx: Context) -> None:
         """Do nothing: the first command starts this actor, see `on_message`."""

@@ -85,8 +85,9 @@ class MemberSettings(msgspec.Struct, frozen=True):
     rack: str = ""
     assignor: str = UNIFORM
     rebalance_timeout_ms: int = 60_000  # how long the application may take to give up partitions
+    # How soon after its connection has closed it is removed; None: only by its session.
     grace_ms: int | None = COORDINATORS_GRACE
-    wait_ms: int = WAIT_MS
+    wait_ms: int = WAIT_MS  # how long the coordinator may hold a heartbeat while it has no news
     metadata: bytes = b""
 
 

@@ -113,7 +113,7 @@ class LeadershipCache:
         self._timer_set = False  # the timer for the next request is set
         self._attempt = 0
         self._asking_since = 0  # the first of the requests for which one answer is enough
-        self._silence_ms = SILENCE_MS
+        self._silence_ms = SILENCE_MS  # how long to wait for an answer; doubles while none comes
         self._address_index = 0
         self._next_id = 0
 

@@ -122,11 +122,11 @@ class _Node:
 
     def __init__(self) -> None:
         self.events_incarnation = Incarnation(0)
-        self.events_after = -1
+        self.events_after = -1  # the number of the last event that was read
         self.events_asked = -1  # the id of the request that the node holds; -1: none
-        self.known: OrderedDict[bytes, None] = OrderedDict()
+        self.known: OrderedDict[bytes, None] = OrderedDict()  # its latest event lines, to skip repetitions
         self.measure_incarnation = Incarnation(0)
-        self.moment = 0
+        self.moment = 0  # `Measured.moment` of its last answer
         self.gone = False  # the node has failed and has not answered since
         self.measure_asked: tuple[int, Millis] | None = None  # the id of the unanswered request, and when it was sent
 

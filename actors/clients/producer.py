@@ -99,7 +99,7 @@ class ProducerActor(Actor):
         self._callbacks = callbacks
         self._idempotent = self.settings.numbered
         self._identity: ProducerIdAndEpoch | None = None  # None: not assigned yet
-        self._identity_asked = -1
+        self._identity_asked = -1  # the id of the open request for a producer id; -1: none
         self._identity_since = 0  # the first of the requests for which one answer is enough
         self._identity_attempt = 0
         self._partition_queues = PartitionQueues(self.leadership, self.settings)

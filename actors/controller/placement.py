@@ -68,8 +68,9 @@ class _Choice:
         self._racks = {candidate.broker: candidate.rack for candidate in candidates}
         self._load = {candidate.broker: candidate.replicas for candidate in candidates}
         self._topic = dict.fromkeys(self._load, 0)
+        # A broker with this many replicas is avoided.
         self._bound = load_bound(sum(self._load.values()) + new, len(self._load))
-        self._topic_bound = -(-new // len(self._load))
+        self._topic_bound = -(-new // len(self._load))  # the same for the new replicas: an even share, rounded up
 
     def replicas(self, name: str, count: int) -> list[int]:
         """Return the replicas of one partition, in ring order."""

@@ -76,14 +76,14 @@ class _Plan(Generic[Key]):
         self, replicas: Mapping[Key, Sequence[int]], candidates: Sequence[Candidate], keys: Sequence[Key] | None = None
     ) -> None:
         self.order = sorted(replicas) if keys is None else list(keys)
-        self.sets = {key: list(replicas[key]) for key in self.order}
+        self.sets = {key: list(replicas[key]) for key in self.order}  # the planned replicas of each partition
         self._racks = {candidate.broker: candidate.rack for candidate in candidates}
         self._ring = ring_of(tuple(sorted(self._racks)))
         held = Counter(chain.from_iterable(replicas.values()))
         total = held.total()
         self._mean = total / len(self._racks)
-        self._goal = int(self._mean)
-        self._bound = load_bound(total, len(self._racks))
+        self._goal = int(self._mean)  # the mean number of replicas per broker, rounded down
+        self._bound = load_bound(total, len(self._racks))  # the most replicas that a broker should have
         self._load = {each.broker: held[each.broker] + (_FULL if each.down else 0) for each in candidates}
 
     # --- The four reasons to move a replica

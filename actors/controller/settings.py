@@ -28,6 +28,6 @@ class ControllerDescription(msgspec.Struct, frozen=True):
     id: int
     active: bool
     epoch: int
-    leader: int
-    applied: int
-    waiting: int
+    leader: int  # the id of the quorum's leader; -1: not known
+    applied: int  # the offset up to which it has applied the metadata log
+    waiting: int  # the length of its write queue

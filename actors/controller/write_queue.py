@@ -115,9 +115,9 @@ class WriteQueue:
     def __init__(self, quorum: Quorum, limit: int = MAX_QUEUE, level: Callable[[], int] = lambda: 1) -> None:
         self._level = level
         self._quorum = quorum
-        self._limit = limit
+        self._limit = limit  # with this many waiting writes, further requests are refused
         self._queue: deque[WriteRequest] = deque()
-        self._keys: set[Hashable] = set()
+        self._keys: set[Hashable] = set()  # the keys of the waiting writes, so that none is queued twice
         self._uncommitted: _UncommittedWrite | None = None  # appended, but not committed yet
 
     def __len__(self) -> int:

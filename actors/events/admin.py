@@ -23,7 +23,7 @@ class ConfigsAltered(Event, frozen=True):
     The value null means: reset to the default.
     """
 
-    of: str
+    of: str  # whose configs: "topic 'orders'", "b1", "all brokers" or "topic defaults"
     changes: dict[str, str | None]
 
     def sentence(self) -> str:

@@ -58,7 +58,7 @@ class LiveMember(msgspec.Struct):
     rebalance_timeout_ms: int
     session_timeout_ms: int
     protocols: list[JoinProtocol]
-    grace_ms: int | None
+    grace_ms: int | None  # how soon after its connection has closed it is removed; None: only by its session
     assignment: bytes = b""
     joining: JoinRequest | None = None  # its waiting JoinGroup request
     syncing: JoinRequest | None = None  # its waiting SyncGroup request

@@ -110,7 +110,7 @@ class ConsumerGroupHeartbeats:
             Deadlines()
         )  # until when classic members must send JoinGroup or SyncGroup
         self._delay_deadlines: Deadlines[Place] = Deadlines()
-        self._plans: Deadlines[str] = Deadlines()
+        self._plans: Deadlines[str] = Deadlines()  # by group: when the assignment that its leader computes is due
         self._delayed: dict[str, dict[str, DelayedHeartbeat]] = {}
         self._last_replies: dict[Place, _LastReply] = {}
         # By group: the group epoch, and the leaders that did not deliver a legal plan for it.
@@ -118,7 +118,7 @@ class ConsumerGroupHeartbeats:
         self._assigned_at: dict[str, Millis] = {}  # by group: when the newest assignment was made
         self._assignments: Deadlines[str] = Deadlines()  # when groups that wait for an assignment get it
         self._causes: dict[str, list[str]] = {}  # by group: why it waits for a new assignment
-        self._order = Order()
+        self._order = Order()  # recognises heartbeats that a newer one has overtaken
 
     # --- Heartbeats ---
 

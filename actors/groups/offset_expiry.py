@@ -30,6 +30,7 @@ class OffsetExpiry:
     def __init__(self, shard: CoordinatorShard, settings: GroupCoordinatorSettings) -> None:
         self._shard = shard
         self._settings = settings
+        # How long this coordinator must have seen a group empty before its offsets expire.
         self._observe_ms = min(settings.observed_ms, settings.retention_ms)
         self._empty_since: dict[str, Millis] = {}
         self._checks: Deadlines[str] = Deadlines()

@@ -78,7 +78,7 @@ class GroupValue(msgspec.Struct, frozen=True, array_like=True):
     epoch: int
     assignment_epoch: int
     assignor: str
-    leader: str
+    leader: str  # the member that runs a client-side assignor; "": none
     joined: int
     stamp: int
 
@@ -106,7 +106,7 @@ class Member(msgspec.Struct, frozen=True):
     up. `target` is its part of the newest assignment.
     """
 
-    joined: int
+    joined: int  # its number in the order in which members joined the group
     epoch: int
     previous: int
     state: MemberState
@@ -121,7 +121,7 @@ class Member(msgspec.Struct, frozen=True):
     client_id: str
     host: str
     rebalance_timeout_ms: int
-    grace_ms: int | None
+    grace_ms: int | None  # how soon after its connection has closed it is removed; None: only by its session
     metadata: bytes
     classic: ClassicMembership | None = None  # None: the member uses the heartbeat protocol itself
 
@@ -132,9 +132,9 @@ class Member(msgspec.Struct, frozen=True):
 
 
 class _StoredMember(msgspec.Struct, frozen=True, array_like=True):
-    joined: int
+    joined: int  # its number in the order in which members joined the group
     epoch: int
-    previous: int
+    previous: int  # its previous member epoch
     state: MemberState
     assigned: list[TopicPartitions]
     revoking: list[TopicPartitions]
@@ -147,7 +147,7 @@ class _StoredMember(msgspec.Struct, frozen=True, array_like=True):
     client_id: str
     host: str
     rebalance_timeout_ms: int
-    grace_ms: int | None
+    grace_ms: int | None  # how soon after its connection has closed it is removed; None: only by its session
     metadata: bytes
     classic: ClassicMembership | None = None
 

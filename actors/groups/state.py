@@ -46,7 +46,7 @@ class ConsumerGroup:
         self.assignors: MutableMapping[str, int] = {}  # how many members prefer each assignor
         self.classic_members = 0  # how many members use the classic protocol
         self.protocols: MutableMapping[str, int] = {}  # how many of them support each classic protocol
-        self.sorted = True
+        self.sorted = True  # whether `members` is in the order of joining
         self._stable_at: MutableMapping[int, int] = {}  # how many members are stable in each member epoch
         self._youngest = 0  # the highest `joined` of any member
 

@@ -48,7 +48,7 @@ class AdminDone(Message, frozen=True):
     error: ErrorCode
     reason: str = ""
     topic_id: TopicId = TopicId("")
-    leader: int = -1
+    leader: int = -1  # the id of the active controller; -1: not known
     offset: int = -1  # brokers that have applied the metadata up to this offset know the change
 
     @classmethod
@@ -70,7 +70,7 @@ class PartitionsDone(Message, frozen=True):
     error: ErrorCode
     reason: str = ""
     outcomes: list[PartitionOutcome] = []
-    leader: int = -1
+    leader: int = -1  # the id of the active controller; -1: not known
     offset: int = -1
 
     @classmethod

@@ -88,7 +88,7 @@ class HeartbeatReply(Message, frozen=True):
 
     sequence: int
     error: ErrorCode
-    leader: int = -1
+    leader: int = -1  # the id of the active controller; -1: not known
     fenced: bool = True
     may_stop: bool = False
     controller_epoch: int = -1
@@ -137,7 +137,7 @@ class PartitionsAltered(Message, frozen=True):
     id: int
     error: ErrorCode
     results: list[AlteredPartition]
-    leader: int = -1
+    leader: int = -1  # the id of the active controller; -1: not known
 
 
 class ReportDamage(Message, frozen=True):
@@ -187,4 +187,4 @@ class ProducerIdsReserved(Message, frozen=True):
     error: ErrorCode
     first: int = -1
     count: int = 0
-    leader: int = -1
+    leader: int = -1  # the id of the active controller; -1: not known

@@ -39,7 +39,7 @@ class JoinGroup(GroupRequest, frozen=True):
     reason: str = ""
     needs_id: bool = False
     skips: bool = False
-    grace_ms: int | None = None
+    grace_ms: int | None = None  # how soon after its connection has closed it is removed; None: only by its session
 
 
 class JoinedMember(Part, frozen=True):

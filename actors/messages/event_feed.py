@@ -28,6 +28,6 @@ class EventsFetched(Message, frozen=True):
     sent_by = Sender.NODE
 
     id: int
-    life: Incarnation
+    life: Incarnation  # the process that has numbered these events
     first: int
     lines: list[bytes]

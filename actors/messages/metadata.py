@@ -47,7 +47,7 @@ class MetadataRange(Message, frozen=True):
     id: int
     error: ErrorCode
     controller_epoch: int
-    leader: int
+    leader: int  # the id of the quorum's leader; -1: not known
     offset: int
     end: int
     committed: int
@@ -61,7 +61,7 @@ class MetadataSnapshot(Message, frozen=True):
 
     id: int
     controller_epoch: int
-    leader: int
+    leader: int  # the id of the quorum's leader; -1: not known
     end: int
     position: int
     size: int

@@ -52,8 +52,8 @@ class Measured(Message, frozen=True):
 
     id: int
     broker: int
-    life: Incarnation
-    moment: int
+    life: Incarnation  # the broker's process, to which `moment` belongs
+    moment: int  # a counter, not a time: pass it as `since` to get only later changes
     state: str
     fenced: bool
     wall: int

@@ -37,8 +37,8 @@ class Publisher:
         self._controller = controller
         self._epoch = epoch
         self._image = image
-        self._metadata = start
-        self._leadership = start
+        self._metadata = start  # the offset up to which metadata updates are published
+        self._leadership = start  # the same for leadership updates
 
     def heartbeat(self, ctx: Context) -> None:
         """Repeat the offset of the newest messages."""

@@ -52,7 +52,7 @@ class BrokerRegistered(MetadataRecord, frozen=True):
     directory_id: str
     endpoint: str
     rack: str
-    life: int = 0
+    life: int = 0  # how often a process had started on its data directory
     listeners: dict[str, str] = {}
 
 
@@ -143,7 +143,7 @@ class RequestDone(MetadataRecord, frozen=True):
     error: int
     reason: str
     topic_id: TopicId
-    wall: int
+    wall: int  # the controller's wall clock at the decision, in milliseconds
     outcomes: list[PartitionOutcome] = []
 
 

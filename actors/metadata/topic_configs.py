@@ -222,9 +222,9 @@ def normalized(configs: Mapping[str, str], definitions: Mapping[str, ConfigDefin
 class RecordRules(msgspec.Struct, frozen=True):
     """The configs that a leader applies to each new batch, as numbers. None: the config is not set."""
 
-    append_time: bool = False
-    before_max_ms: int = LONG_MAX
-    after_max_ms: int | None = None
+    append_time: bool = False  # `message.timestamp.type` is LogAppendTime
+    before_max_ms: int = LONG_MAX  # `message.timestamp.before.max.ms`
+    after_max_ms: int | None = None  # `message.timestamp.after.max.ms`
     max_record_bytes: int | None = None
 
     def timestamps(self, wall: int, *, kafka_client: bool) -> range:

@@ -49,8 +49,8 @@ class QuorumLog:
         self.base = NOTHING
         self.recovery_point = RecoveryPoint()
         self._settings = settings
-        self._newest = NOTHING
-        self._snapshots: Mapping[int, int] = {}
+        self._newest = NOTHING  # the end and the epoch of the newest snapshot
+        self._snapshots: Mapping[int, int] = {}  # the epoch of each snapshot, by its end offset
         self._never_voted = True  # this voter has never voted
         # The snapshot to load, and the flush generation at which the lowered recovery point is durable.
         self._loading: tuple[Generation, LogBase] | None = None

@@ -22,7 +22,7 @@ class QuorumState(msgspec.Struct, frozen=True):
     epoch: int = 0
     voted_for: int = -1
     leader: int = -1
-    level: int = LEVEL
+    level: int = LEVEL  # the version of the file's format
 
 
 class LostQuorumState(StorageError):

@@ -78,7 +78,7 @@ class FetchSessions:
         self._answerer = answerer
         self._sessions: dict[int, FetchSession] = {}
         self.ready_followers: dict[int, None] = {}  # followers with a new request, or with news for their waiting one
-        self._hw_timer = False
+        self._hw_timer = False  # whether the timer that sends new high watermarks is running
 
     def request(self, sender: Address, fetch: Fetch, ctx: Context) -> FetchSession | None:
         """Handle a new request. Return None if it was refused; otherwise the owner checks the partitions in

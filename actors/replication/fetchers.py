@@ -46,7 +46,8 @@ class Fetchers:
         self._metadata = metadata
         self._wait_ms = wait_ms
         self._retry_ms = retry_ms
-        self._idle_wait_ms = idle_wait_ms
+        self._idle_wait_ms = idle_wait_ms  # replaces `_wait_ms` after several fetches in a row that listed no partition
+        # After an answer up to this size, the next fetch waits for the flush.
         self._small_answer_bytes = small_answer_bytes
         self._on_failure = failed
         self._by_leader: dict[int, Fetcher] = {}

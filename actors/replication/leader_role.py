@@ -34,11 +34,11 @@ class FollowerProgress(msgspec.Struct):
     fetched_at: Millis = Millis(0)
     caught_up_at: Millis = Millis(0)  # when it last had all records of the leader
     last_end: int = -1  # the end of the leader's log when the follower last listed the partition
-    last_at: Millis = Millis(0)
+    last_at: Millis = Millis(0)  # when `last_end` was noted
     # An earlier end of the leader's log, which stays until the follower reaches it. A follower sends its next fetch
     # before its flush is done, so under steady writes its durable end may never reach `last_end`.
     goal_end: int = -1
-    goal_at: Millis = Millis(0)
+    goal_at: Millis = Millis(0)  # when `goal_end` was noted
     leader_start: int = -1  # the start of the leader's log at the follower's first valid fetch
 
 
@@ -59,7 +59,7 @@ class LeaderRole:
         self.epoch = epoch
         self.start = log.end  # the offset at which this leader epoch starts
         self.since = now
-        self._known_end = log.end
+        self._known_end = log.end  # the log end when idle followers were last counted as caught up
         self.followers: dict[int, FollowerProgress] = {}
         self.suspects: set[int] = set()  # followers that have lost records which they had reported as durable
 

@@ -38,7 +38,7 @@ class InjectedFault(msgspec.Struct, omit_defaults=True):
     at_ms: int
     leads: list[str] = []  # the partitions that the node led at that time
     undone_us: int = -1  # -1: the runner did not undo it
-    undone: str = ""
+    undone: str = ""  # the sentence that tells how it was undone, or why that was refused
     in_force_us: int = -1  # -1: the fault took effect at once
 
     @property

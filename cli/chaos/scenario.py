@@ -87,14 +87,14 @@ class ScenarioFault(msgspec.Struct, frozen=True, forbid_unknown_fields=True, ren
     every: Seconds = 5.0  # between two repetitions
     lasting: Seconds | None = None  # None: until the end of the impact
     other: str = ""  # for `cut`: the node that no longer gets messages of the target; empty: all others
-    both: bool = False
-    deaf: bool = False
-    groups: list[list[int]] = []
+    both: bool = False  # cut: in both directions
+    deaf: bool = False  # cut: the target receives nothing, but the others still receive its messages
+    groups: list[list[int]] = []  # split: the ids of the nodes in each group
     delay_ms: int = 0
     jitter_ms: int = 0
     bytes_per_s: int = 0
-    left_mb: Annotated[int, Meta(ge=0)] = 0
-    offset_s: float = 0.0
+    left_mb: Annotated[int, Meta(ge=0)] = 0  # fill-disk: the space that stays free
+    offset_s: float = 0.0  # clock: how far the clock is shifted
     partition: str = ""
 
     def blow(self, node: int, other: int, seed: int) -> NodeFault:

@@ -71,10 +71,10 @@ class RunVerdict(msgspec.Struct, frozen=True):
     blows: list[FaultFigures]
     next_ack_worst_ms: float | None
     longest_pause_ms: float
-    converge_s: float
+    converge_s: float  # until all replicas were in sync again; -1: not in time
     p99_normal_ms: float
     p99_impact_ms: float
-    complaints: dict[str, int]
+    complaints: dict[str, int]  # how often the clients reported each error text
     directory: str
     cpus: int  # of the machine
     load: tuple[float, float]  # the load average of one minute, before and after the run
@@ -87,7 +87,7 @@ class Evidence(msgspec.Struct):
     seed: int
     directory: str
     ops: Sequence[Op]
-    complaints: Mapping[str, int]
+    complaints: Mapping[str, int]  # how often the clients reported each error text
     struck: Sequence[InjectedFault]
     refused: Sequence[str]
     events: Sequence[RecordedEvent]
@@ -102,7 +102,7 @@ class Evidence(msgspec.Struct):
     before: Mapping[int, ProcessUsage]
     after: Mapping[int, ProcessUsage]
     finished: bool = True
-    load: tuple[float, float] = (0.0, 0.0)
+    load: tuple[float, float] = (0.0, 0.0)  # the machine's load average before and after the run
 
 
 def judge(evidence: Evidence) -> RunVerdict:

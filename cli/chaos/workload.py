@@ -34,7 +34,7 @@ class OperationLog:
     def __init__(self, path: Path) -> None:
         self.ops: list[Op] = []
         # errors of clients that are not outcomes of operations, and how often they occurred
-        self.complaints: dict[str, int] = {}
+        self.complaints: dict[str, int] = {}  # how often the clients reported each error text
         self._file = path.open("wb")
         self._lock = threading.Lock()
 

@@ -17,7 +17,7 @@ class ProgressLine:
     def __init__(self, did: str, *, shown: bool) -> None:
         self.count = 0
         self.bytes = 0
-        self._did = did
+        self._did = did  # the verb with which the line begins
         self._shown = shown and sys.stderr.isatty()
         self._began = self._last = time.monotonic()
 

@@ -126,7 +126,7 @@ class ClusterModel:
         self.cluster_id = ""
         self.controller = -1
         self.controller_epoch = -1
-        self.offset = -1
+        self.offset = -1  # the highest metadata offset seen
         self.description: Described | None = None
         self.brokers: dict[int, BrokerDescription] = {}
         self.nodes = {seat.id: NodeView(seat) for seat in seats}
@@ -142,7 +142,7 @@ class ClusterModel:
         self._order: list[PartitionView] | None = []  # None: must be sorted again
         self._trouble = Trouble(0, 0, 0)
         self._leaders: Counter[int] = Counter()
-        self._ticked = -1
+        self._ticked = -1  # the time of the last tick
         self._story: list[EventSummary] | None = []  # None: must be summarized again
 
     # --- Inputs ---

@@ -54,11 +54,11 @@ class Watching:
             nodes = formatted.config.nodes
             seats = [NodeAddress(node.id, node.address, node.actors, node.rack or "", node.is_client) for node in nodes]
             self._client_events = Tails({node.id: formatted.config.data_of(node) for node in nodes if node.is_client})
-        self.room = ClusterModel(seats)
+        self.room = ClusterModel(seats)  # what the dashboard knows about the cluster
         self._wake = wake
         self._observer = Observer(bootstrap, wake=self._heard)
         self._groups = GroupWatch(bootstrap, wake)
-        self._ticked = self._looked = 0
+        self._ticked = self._looked = 0  # when the model last ticked, and when the processes were last sampled
 
     def _heard(self, fact: Fact) -> None:
         if not isinstance(fact, MetricsReported) or fact.measured.replicas:

@@ -39,7 +39,7 @@ class Column(NamedTuple, Generic[T]):
     title: str
     width: int
     cell: Callable[[T], str | Span]
-    right: bool = False
+    right: bool = False  # aligned to the right
     weight: int = 0
 
 

@@ -17,8 +17,8 @@ class Ask(NamedTuple):
     """The options for each seed. They are sent to other processes."""
 
     seconds: float
-    usual: bool = False
-    aloud: bool = False
+    usual: bool = False  # `--shapes usual`
+    aloud: bool = False  # print the run while it happens
     trace: bool = False
     node: str | None = None
     partition: str | None = None

@@ -73,7 +73,7 @@ class _ReplyCallbacks:
     """Receives responses on the I/O thread, and passes them to the waiting callers."""
 
     def __init__(self) -> None:
-        self.end = Reply()
+        self.end = Reply()  # set when the client has closed
 
     def answered(self, token: object, answer: Message) -> None:
         assert isinstance(token, Reply)

@@ -90,7 +90,7 @@ class ProducerCore(ClientCore):
         )
         places = endpoints(bootstrap)
         self._max_block = max_block_ms / 1000
-        self._keep = on_error is not None
+        self._keep = on_error is not None  # whether each future keeps its record, for `on_error`
         self._send_buffer = send_buffer = SendBuffer(buffer_bytes)
         self._topic = ""  # the last topic that was checked
         guard = ForkGuard("producer")

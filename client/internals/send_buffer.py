@@ -50,6 +50,7 @@ class _Run:
         self.values: list[bytes | None] = []
         self.tokens: list[object] = []  # for each record, the object with which its outcome is reported
         self.sizes: list[int] = []
+        # By position in the run: headers and timestamp of the records that have their own.
         self.odd: dict[int, Odd] = {}
 
     @property

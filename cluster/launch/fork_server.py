@@ -81,7 +81,7 @@ class _Child:
         self.node = node
         self.pid = pid
         self.descriptor = descriptor
-        self.rest = b""
+        self.rest = b""  # the incomplete last line that was read from it
 
 
 class ForkServer:

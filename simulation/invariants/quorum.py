@@ -32,8 +32,8 @@ class _Seen(msgspec.Struct):
     """The state of one voter at the last check."""
 
     mirror: LogMirror
-    life: int = 0
-    key: tuple[int | bool, ...] = ()
+    life: int = 0  # which of the host's successive processes it was
+    key: tuple[int | bool, ...] = ()  # a summary of the state: while it stays the same, the check is skipped
     epoch: int = 0
     shown: int = 0  # the highest epoch in any message of this voter
     hw: int = 0

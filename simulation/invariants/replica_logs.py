@@ -37,8 +37,8 @@ class ReplicaLog(msgspec.Struct, eq=False):
     host: str
     partition: Partition
     mirror: LogMirror
-    life: int = 0
-    key: tuple[int, ...] = ()
+    life: int = 0  # which of the host's successive processes it was
+    key: tuple[int, ...] = ()  # a summary of the state, to skip the check if nothing has changed
     hw: int = 0
     # the highest offset that the broker reported as flushed in the current log, even if the topic does not need flushes
     durable: int = 0
@@ -57,7 +57,7 @@ class ReplicaLog(msgspec.Struct, eq=False):
 class History(msgspec.Struct):
     """The committed records of a partition, and all batches that were ever seen in it."""
 
-    anchors: dict[int, int]
+    anchors: dict[int, int]  # by offset: the hash chain of all batches below it, for logs that begin there
     batches: dict[tuple[int, int], tuple[int, int]]  # base offset and epoch of a batch -> its end and chain
     committed: dict[int, Line]  # base offset -> committed batch, in order
     ends: dict[int, int]  # the end of a committed batch -> its chain

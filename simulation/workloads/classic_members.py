@@ -78,7 +78,7 @@ class ClassicMemberActor(Actor):
         self.instance = instance
         self.session_ms = session_ms
         self.rebalance_ms = rebalance_ms
-        self.weight = weight
+        self.weight = weight  # additional bytes in its metadata
         self.silent = False  # the member joins but does not sync, until the coordinator removes it
         self.state = "joining"
         self.member = ""

@@ -46,6 +46,7 @@ class Application:
         self.leaving = False
         self._lease_until: Micros = 0
         self._held: list[Chunk] = []  # records that arrived when the consumer was perhaps not a member any more
+        # The commits that have no outcome yet, by token: when each was called, and its offsets.
         self._keeping: dict[object, tuple[Micros, dict[Place, tuple[int, str]]]] = {}
 
     def plan(self, task: PlanTask) -> Plan:

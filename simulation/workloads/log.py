@@ -88,8 +88,8 @@ class Sent(NamedTuple):
     process: str  # the host, and the number of its process
     key: str
     value: str
-    called: Micros
-    safe: bool
+    called: Micros  # when the application called send
+    safe: bool  # whether an acknowledgement promises that the record is never lost
 
 
 class _ProducerOutlet:
@@ -245,7 +245,7 @@ class LogWorkload(Workload):
             self._producer(name, acks, run.kafka.replacing(name))
         for name in [*self.consumers, "asker"]:
             self._consumer(name, final=False)
-        self.mortal = [*self.producers, *self.consumers]
+        self.mortal = [*self.producers, *self.consumers]  # the clients whose process the nemesis may kill
         self.clients = ["admin", "asker", *self.mortal]
         if "kafka" in run.swarm.workloads:
             self._producer(SCRIPT, 0, run.kafka.setup(SCRIPT))

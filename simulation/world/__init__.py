@@ -86,8 +86,11 @@ class World:
         self.steps = 0
         self.flush_time: Callable[[Host], Micros] = lambda host: 300
         self.job_time: Callable[[Host], Micros] = lambda host: 500
+        # The delay until a watcher notices that a host has died; None: never.
         self.gone_time: Callable[[str, str], Micros | None] = lambda watcher, gone: 25_000
+        # The same for a host that has accepted a connection from the dead one.
         self.route_gone_time: Callable[[str, str], Micros | None] = lambda watcher, gone: 1_000
+        # Whether a message for a dead process is kept for its successor.
         self.holds_for_next_life: Callable[[str, str], bool] = lambda source, target: False
         self.on_failure: Callable[[Host, BaseException], None] | None = None
         # these exceptions end only the process; others end the run

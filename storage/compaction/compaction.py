@@ -85,7 +85,7 @@ class LogCompaction:
         self._changed = False
         self._unchanged_to = 0  # the position in the group's first segment up to which nothing changes
         self._epoch = -1
-        self._purged = 0
+        self._purged = 0  # the offset after the last removed tombstone, or 0
         self._before_group = (-1, 0, 0)  # the leader epoch and the record counts at the start of the group
         self._running_job: CleaningJob | None = None
         if not self._to_map:

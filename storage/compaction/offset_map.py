@@ -32,7 +32,7 @@ class OffsetMap:
         self._max_keys = max(1, max_bytes // KEY_BYTES)
         self._used = 0
         count = min(self._max_keys, most_keys) // PER_BUCKET + 1
-        self._names: list[bytearray | None] = [None] * count
+        self._names: list[bytearray | None] = [None] * count  # for each bucket, the names of its keys, end to end
         self._offsets: list[array[int] | None] = [None] * count
 
     def add(self, latest: Mapping[bytes, int]) -> bool:

@@ -117,7 +117,7 @@ class MemoryDisk:
         self._versions: list[Version] = []  # pending replacements, oldest first
         self._usage = 0
         self._failed: str | None = None
-        self._unflushed: dict[str, str] = {}
+        self._unflushed: dict[str, str] = {}  # isolated directories in which a file was missing, with the reasons
         self._unsynced = Unsynced()
         self._flush: MemoryFlush | None = None
 

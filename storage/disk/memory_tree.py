@@ -17,7 +17,7 @@ class Image:
     __slots__ = ("stable", "tail")
 
     def __init__(self, stable: int, tail: bytes = b"") -> None:
-        self.stable = stable
+        self.stable = stable  # the length of the durable prefix
         self.tail = tail
 
     def cut(self, data: bytearray, size: int) -> None:
@@ -171,7 +171,7 @@ class TreeChange:
         self.source = source
         self.target = target
         self.replaced = replaced
-        self.kept = True
+        self.kept = True  # whether it survives the power loss
 
     def directories(self) -> list[Directory]:
         return [end[0] for end in (self.source, self.target) if end is not None]

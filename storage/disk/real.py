@@ -77,8 +77,8 @@ class RealDisk(FileReader):
         self._unsynced = Unsynced()
         self._open = OpenFiles(self._root, open_files or descriptor_budget().files, self._unsynced.files)
         self._overlay = PendingReplaces()
-        self._isolated: set[str] = set()
-        self._unflushed: dict[str, str] = {}
+        self._isolated: set[str] = set()  # directories in which a missing file does not fail the whole disk
+        self._unflushed: dict[str, str] = {}  # isolated directories in which a file was missing, with the reasons
         self._temporary = itertools.count()
         self._flush: RealFlush | None = None  # the flush in progress
         self._reaper = Reaper(max(1, self._open.limit // REAPED_SHARE))

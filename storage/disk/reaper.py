@@ -25,7 +25,7 @@ class Reaper:
     """A single thread, started with the first large file. If `most` files wait for it, others are freed at once."""
 
     def __init__(self, most: int) -> None:
-        self._places = threading.Semaphore(most)
+        self._places = threading.Semaphore(most)  # how many more files may wait for the thread
         self._thread: ThreadPoolExecutor | None = None
         self._closing = threading.Event()
 

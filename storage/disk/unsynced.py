@@ -68,7 +68,7 @@ class Unsynced:
         self.written = Generation(written)
         self.synced = Generation(written)
         self.wanted = Generation(written)
-        self._taken = Generation(written)
+        self._taken = Generation(written)  # the newest generation that was handed to a flush
         self.files: dict[str, None] = {}
         self.directories: dict[str, None] = {}
         self.lazy_files: dict[str, None] = {}

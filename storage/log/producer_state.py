@@ -69,7 +69,7 @@ class ProducerState(msgspec.Struct, frozen=True, array_like=True):
 class _Snapshot(msgspec.Struct, frozen=True, array_like=True):
     level: int
     offset: int
-    forgotten: bool
+    forgotten: bool  # whether any state has expired
     states: dict[int, ProducerState]
 
 

@@ -151,7 +151,7 @@ class _Recovery:
     def __init__(self, job: RecoverLog, reader: DiskReader, *, clean: bool) -> None:
         self.job, self.reader, self.clean = job, reader, clean
         self.directory = job.directory
-        self.purged = -1
+        self.purged = -1  # tombstones below this offset may have been removed; -1: never compacted
         self.paths: dict[int, str] = {}  # the path of each segment, by base offset
         self.known = job.recovery_point or 0  # the recovery point, or 0 if unknown
         self.segments: list[Segment] = []
@@ -161,7 +161,7 @@ class _Recovery:
         self.deleted = 0  # all records below this offset were deleted on purpose
         self.epochs = LeaderEpochCache()
         self.stored: tuple[EpochEntry, ...] = ()  # the epochs as in the checkpoint file
-        self.missing: dict[int, bytes] = {}
+        self.missing: dict[int, bytes] = {}  # producer snapshots to write, by base offset of the segment
         self.usable: list[int] = []  # offsets of the usable producer snapshots
         self.checkpointed = False  # whether the epochs below the recovery point come from the checkpoint
         self.producers = ProducerStates()

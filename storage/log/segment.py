@@ -262,11 +262,11 @@ class Segment:
         self.max_timestamp_offset = base
         self.seen_ms: int | None = None  # when retention first found that the largest timestamp is not plausible
         self.written_at: int | None = None  # the last write, by the monotonic clock; None until `date_segments`
-        self.since_index = 0
+        self.since_index = 0  # the bytes appended since the last index entry
         self.index: OffsetIndex | None = OffsetIndex()
         self.times: TimeIndex | None = TimeIndex()
         self.index_saved = 0  # the number of entries in the file
-        self.times_saved = 0
+        self.times_saved = 0  # how many entries of the time index are in its file
 
     def note(self, header: BatchHeader) -> None:
         """Update the state after a batch was written at the end."""

@@ -51,8 +51,8 @@ class _Layout(msgspec.Struct, frozen=True):
     """The form of a valid record. Positions count from its start."""
 
     size: int
-    stamp_at: int
-    delta_at: int
+    stamp_at: int  # the position of the timestamp delta
+    delta_at: int  # the position of the offset delta
     allowed: list[tuple[int, bytes]]  # positions, with the values that a record of this form may have there
     stamp_base: int  # the timestamp is this plus half of its first byte
     keyless: bool

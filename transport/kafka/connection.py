@@ -50,9 +50,9 @@ LONG_POLLS = frozenset(api.key for api in APIS.values() if api.name in ("Fetch",
 class Table(Protocol):
     """The part of `ConnectionTable` that a connection uses."""
 
-    turns: deque[Connection]
-    silent: dict[Connection, None]
-    replying: dict[Connection, None]
+    turns: deque[Connection]  # connections with work for the dispatcher
+    silent: dict[Connection, None]  # connections that have never sent a request
+    replying: dict[Connection, None]  # connections with responses that leave at the end of this turn
 
     def lost(self, connection: Connection) -> None: ...
 

@@ -27,7 +27,7 @@ class Inbox:
 
     def __init__(self, socket: zmq.Socket[bytes], counters: Counters, *, labelled: bool) -> None:
         self._socket = socket
-        self._skipping = False
+        self._skipping = False  # whether the rest of an oversized message is being discarded
         self._counters = counters
         self._labelled = labelled
 

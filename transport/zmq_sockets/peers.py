@@ -35,7 +35,7 @@ class Peer:
         self.connected = False  # as the monitor reported last
         self.dropped = False  # the connection has dropped and is not back yet
         self.probing = False  # the failure detector is finding out whether the peer is dead
-        self.used = now
+        self.used = now  # when it was last used
         self._counters = counters
         self._unreleased = UnreleasedBytes()
         # The messages that wait until the socket is connected or has room: since when, frames, bytes.

@@ -42,7 +42,7 @@ class PatternMatcher:
         self._current: set[str] = set()  # the expressions whose last search began after the last change of names
         self._searches: dict[str, Iterator[int]] = {}  # the unfinished ones; the first continues next
         self._steps_left = TURN_STEPS
-        self._spare_results = SPARE_RESULTS
+        self._spare_results = SPARE_RESULTS  # with more remembered results, the unused ones are dropped
         self._asked: set[str] = set()  # in this turn, perhaps for a member that is not stored yet
 
     @property

@@ -152,7 +152,7 @@ class _Gate:
         self.back = back
         self.joined: set[_Joined] = set()
         self._listening: socket.socket | None = None
-        self._again: asyncio.TimerHandle | None = None
+        self._again: asyncio.TimerHandle | None = None  # the next attempt to listen or accept, after a failure
 
     @property
     def held(self) -> bool:

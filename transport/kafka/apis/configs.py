@@ -191,7 +191,7 @@ class _ResourceChanges:
         self.kind = kind
         self.name = name
         self.changes = [change for change in changes if change is not None]
-        self.impossible = len(self.changes) < len(changes)
+        self.impossible = len(self.changes) < len(changes)  # whether any requested change is not possible
         self.repeated = False  # whether the request names this resource more than once
 
     @property

@@ -64,7 +64,7 @@ class FaultRules:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._known: dict[str, FaultRule] = {}
-        self._spent: set[str] = set()
+        self._spent: set[str] = set()  # the names of the rules that have used up their `count`
 
     def add(self, rule: FaultRule) -> str:
         """Put a fault in force, and return its name."""
