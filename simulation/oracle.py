@@ -37,7 +37,7 @@ class Checker:
     """The base class of all checkers. Subclasses override the methods that they need; only these are called.
 
     To add a checker, write a module in `invariants/`, add a line to `registry.families`, and add a test with a wrong
-    state for each invariant to `tests/simulation/test_invariants.py`.
+    state for each invariant to `tests/simulation/invariants/test_invariants.py`.
     """
 
     oracle: Oracle

@@ -44,7 +44,7 @@ def read_identity(reader: DiskReader) -> DirectoryIdentity | None:
         return None
     found = _properties(data)
     if found is None:
-        raise ForeignDirectory(f"{IDENTITY} is damaged: put back a copy of this one file, which never changes")
+        raise ForeignDirectory(f"{IDENTITY} is damaged: put back a copy of this one file")
     try:
         level = int(found["level"])
         if not 1 <= level <= FORMAT:

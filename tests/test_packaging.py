@@ -80,7 +80,7 @@ def test_every_folder_with_modules_is_a_package() -> None:
 
 
 def test_no_folder_has_more_than_30_modules() -> None:
-    counts = Counter(path.parent.relative_to(ROOT).as_posix() for path in modules())
+    counts = Counter(path.parent.relative_to(ROOT).as_posix() for path in sources())
     assert [folder for folder, count in counts.items() if count > 30] == ["transport/kafka/messages"]  # generated
 
 

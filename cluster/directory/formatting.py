@@ -241,7 +241,7 @@ def identity_in(node: NodeConfig, directory: Path) -> DirectoryIdentity | None:
     if identity is None and names & _USED:
         raise ClusterRefused(
             f"the data directory of node {node.id}, {directory}, has lost its {IDENTITY}, which says whose data it is: "
-            "put back a copy of this one file, which never changes."
+            "put back a copy of this one file."
         )
     if identity is None and names - _OURS:
         stranger = min(names - _OURS)

@@ -7,7 +7,7 @@ import pytest
 from barnabas.actors.controlled_time import ControlledTime
 from barnabas.actors.events.controller import BrokerFencedEvent
 from barnabas.actors.time_keeper import TimeChange
-from support.cluster_world import MS, NODES, Cluster, lost
+from support.worlds.cluster_world import MS, NODES, Cluster, lost
 
 HOUR = 3_600_000
 

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from barnabas.simulation.network import HostileNetwork, NetworkRates, both_ways
-from support.cluster_world import MS, NODES, Cluster
+from support.worlds.cluster_world import MS, NODES, Cluster
 
 
 class Idle(Cluster):

@@ -27,7 +27,7 @@ from barnabas.client.errors import (
     UnknownTopic,
 )
 from support.client_runtime import WorldRuntime
-from support.client_world import ClientWorld
+from support.worlds.client_world import ClientWorld
 
 T = TypeVar("T")
 

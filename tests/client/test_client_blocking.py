@@ -24,7 +24,7 @@ from barnabas.storage.limits import MAX_DECOMPRESSED
 from barnabas.storage.records.batch import Record, encode_batch, parse_header, rebuild
 from barnabas.storage.records.compression import COMPRESSIONS, NO_COMPRESSION
 from support.client_runtime import WorldRuntime
-from support.client_world import ClientWorld
+from support.worlds.client_world import ClientWorld
 
 
 @pytest.fixture

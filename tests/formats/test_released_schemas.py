@@ -23,7 +23,9 @@ def test_released_messages_and_records_have_only_grown_at_their_end(level: int) 
 def test_later_messages_records_and_error_codes_wait_for_a_later_level(level: int) -> None:
     released = RELEASED[level]
     later = {name: kind for name, kind in structs().items() if name not in released["structs"]}
-    assert [name for name, kind in later.items() if getattr(kind, "since_level", level + 1) <= level] == []
+    # A struct without a tag is part of another one. A struct with a tag travels or is stored alone.
+    alone = {name: kind for name, kind in later.items() if name != kind.__name__}
+    assert [name for name, kind in alone.items() if getattr(kind, "since_level", 1) <= level] == []
     waiting = {code for code, later in LATER_ERRORS.items() if later.since_level > level}
     assert set(ErrorCode) - waiting == set(released["errors"])
 

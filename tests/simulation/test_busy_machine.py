@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.lateness import MAX_SLACK_MS, WINDOW_S, Lateness
-from support.cluster_world import MS, NODES, Cluster, lost
+from support.worlds.cluster_world import MS, NODES, Cluster, lost
 
 
 def overload(cluster: Cluster, seconds: int, longest_wait_ms: int) -> None:

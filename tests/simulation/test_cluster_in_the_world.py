@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.actors.events.broker import LogDamaged, LogQuarantined
 from barnabas.storage.records.batch import iter_headers
-from support.cluster_world import MS, NODES, Cluster, lost
+from support.worlds.cluster_world import MS, NODES, Cluster, lost
 
 # --- Failover ---
 

@@ -10,7 +10,7 @@ import pytest
 
 from barnabas.actors.broker.broker import Stop
 from barnabas.storage.disk.memory import DiskSnapshot
-from support.cluster_world import NODES, Cluster, lost
+from support.worlds.cluster_world import NODES, Cluster, lost
 
 Disks = dict[str, DiskSnapshot]
 

@@ -20,7 +20,7 @@ import barnabas
 _QUORUM = """
 import sys
 sys.path.insert(0, {tests!r})
-from support.raft_world import RaftWorld
+from support.worlds.raft_world import RaftWorld
 world = RaftWorld({seed})
 outcome = world.run(8)
 print(outcome.trace, outcome.steps, outcome.committed)

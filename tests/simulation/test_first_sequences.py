@@ -11,7 +11,7 @@ from barnabas.actors.kernel import Actor, Address, Context, Message, Payload, ad
 from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
 from barnabas.simulation.swarm import Shape
 from barnabas.storage.records.batch import Record, encode_batch, iter_headers
-from support.cluster_world import Cluster
+from support.worlds.cluster_world import Cluster
 
 ORDINARY = Record(None, b"v")
 YEAR_3000 = Record(None, b"v", timestamp=32_503_680_000_000)

@@ -3,9 +3,9 @@
 from barnabas.actors.errors import ErrorCode
 from barnabas.simulation.swarm import Shape
 from barnabas.storage.records.batch import iter_headers
-from support.cluster_world import NODES
 from support.kafka_client import batch
-from support.kafka_world import KafkaCluster
+from support.worlds.cluster_world import NODES
+from support.worlds.kafka_world import KafkaCluster
 
 
 class Listener:

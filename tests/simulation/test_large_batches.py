@@ -7,7 +7,7 @@ from barnabas.actors.clients.producer import ProducerActor, ProducerSettings
 from barnabas.actors.events.broker import BadRecords
 from barnabas.simulation.world import Perfect
 from barnabas.storage.records.batch import Record
-from support.cluster_world import MS, NODES, Cluster
+from support.worlds.cluster_world import MS, NODES, Cluster
 
 
 class SlowForLargeMessages(Perfect):

@@ -12,7 +12,7 @@ from barnabas.simulation.state_views import coordinator_of
 from barnabas.simulation.workloads.classic_members import ClassicMemberActor
 from barnabas.simulation.workloads.group_application import GROUP
 from barnabas.storage.disk.memory import MemoryDisk
-from support.classic_scene import subscription
+from support.scenes.classic_scene import subscription
 
 
 class KafkaConsumer(ClassicMemberActor):

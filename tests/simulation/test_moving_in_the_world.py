@@ -29,7 +29,7 @@ from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.workloads.changes import ChangesWorkload
 from barnabas.storage.records.batch import Record
-from support.cluster_world import Cluster
+from support.worlds.cluster_world import Cluster
 
 
 class Moving(Cluster):

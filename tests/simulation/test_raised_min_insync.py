@@ -6,7 +6,7 @@ from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.messages.admin import AlterConfigs, ConfigChange
 from barnabas.actors.messages.metadata import MetadataRange, MetadataUpdate
 from barnabas.simulation.swarm import Shape
-from support.cluster_world import Cluster, lost
+from support.worlds.cluster_world import Cluster, lost
 
 
 def set_min_insync(cluster, value):

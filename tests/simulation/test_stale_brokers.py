@@ -6,7 +6,7 @@ from barnabas.actors.clients.commands import AlterCluster, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.simulation.world import Perfect
 from barnabas.storage.records.batch import Record
-from support.cluster_world import Cluster
+from support.worlds.cluster_world import Cluster
 
 
 class Island(Perfect):

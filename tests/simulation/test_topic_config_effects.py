@@ -10,7 +10,7 @@ from barnabas.actors.events.admin import UncleanElection
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import EPOCH_WALL_MS
 from barnabas.storage.records.batch import decode_batch, iter_headers
-from support.cluster_world import MS, NODES, Cluster, lost
+from support.worlds.cluster_world import MS, NODES, Cluster, lost
 
 UNCLEAN = "unclean.leader.election.enable"
 YEAR_3000 = 32_503_680_000_000

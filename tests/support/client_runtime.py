@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable
 
 from barnabas.actors.kernel import Actor, Message
-from support.client_world import ClientWorld
+from support.worlds.client_world import ClientWorld
 
 
 class WorldRuntime:

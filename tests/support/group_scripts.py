@@ -48,8 +48,8 @@ from barnabas.actors.messages.offsets import (
     OffsetsDeleted,
     OffsetsFetched,
 )
-from support.classic_scene import Classic
-from support.group_scene import HOME, ORDERS, PENS, Member, Scene
+from support.scenes.classic_scene import Classic
+from support.scenes.group_scene import HOME, ORDERS, PENS, Member, Scene
 from support.scripts import BadScript, obey
 
 SCRIPTS = Path(__file__).parents[1] / "scripts" / "groups"

@@ -47,7 +47,7 @@ from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartitio
 from barnabas.actors.replication.replica import Replica
 from barnabas.storage.log.log import CorruptLog, Log
 from barnabas.storage.records.batch import Record, decode_batch, encode_batch, iter_headers
-from support.script_world import TOPIC, WALL_MS, Letter, ScriptWorld
+from support.worlds.script_world import TOPIC, WALL_MS, Letter, ScriptWorld
 
 SCRIPTS = Path(__file__).parents[1] / "scripts"
 

@@ -32,12 +32,12 @@ from barnabas.storage.log.log import Log
 from barnabas.storage.log.settings import LogSettings
 from barnabas.storage.records.batch import Record, decode_batch, encode_batch, iter_headers
 from barnabas.storage.verify import compare_replicas, verify_log
-from support.cluster_world import NODES
-from support.cluster_world import Cluster as WorldCluster
 from support.compaction import living, picture
 from support.logs import ORDERS, P0, WALL_MS, flush, state
 from support.recording import Recording
 from support.serving import ASKER, Serving
+from support.worlds.cluster_world import NODES
+from support.worlds.cluster_world import Cluster as WorldCluster
 
 COMPACT = {
     "cleanup.policy": "compact",

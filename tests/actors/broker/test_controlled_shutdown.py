@@ -9,7 +9,7 @@ from barnabas.actors.broker.replicas import FLUSH_EVERY_MS
 from barnabas.storage.checkpoint import RECOVERY_POINTS, read_offsets
 from barnabas.storage.identity import read_clean_shutdown
 from barnabas.storage.log.recovery import RecoverLog
-from support.cluster_world import NODES, Cluster
+from support.worlds.cluster_world import NODES, Cluster
 
 
 @pytest.mark.parametrize("durability", ["os", "fsync"])

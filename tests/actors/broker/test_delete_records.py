@@ -35,11 +35,11 @@ from barnabas.actors.metadata.records import (
 from barnabas.actors.replication.replica import Replica
 from barnabas.cli.main import main
 from barnabas.client.errors import OffsetOutOfRange, Refused, UnknownTopic
-from support.cluster_world import Cluster as WorldCluster
 from support.limits import at_limit
 from support.logs import ORDERS, P0, flush
 from support.recording import Recording
 from support.serving import ASKER, Serving
+from support.worlds.cluster_world import Cluster as WorldCluster
 
 
 class Bench(Serving):

@@ -14,7 +14,7 @@ from barnabas.actors.messages.brokers import Register
 from barnabas.actors.messages.envelope import Envelope
 from barnabas.simulation.world import World
 from barnabas.storage.checkpoint import RECOVERY_POINTS
-from support.cluster_world import MS, Cluster
+from support.worlds.cluster_world import MS, Cluster
 
 
 class Watched(Cluster):

@@ -5,7 +5,7 @@ import pytest
 from barnabas.actors.clients.commands import DescribeCluster
 from barnabas.actors.events.broker import MajorityLost, MajorityRestored
 from barnabas.simulation.world import Perfect
-from support.cluster_world import MS, NODES, Cluster
+from support.worlds.cluster_world import MS, NODES, Cluster
 
 
 class Describing(Cluster):

@@ -6,7 +6,7 @@ from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.events.broker import LogQuarantined, ReplicaOffline
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.records.batch import Record
-from support.cluster_world import NODES, Cluster, lost
+from support.worlds.cluster_world import NODES, Cluster, lost
 
 
 def write(cluster, partition, value):

@@ -19,7 +19,7 @@ from barnabas.actors.replication.replica import Replica
 from barnabas.storage.disk.interface import DiskFull
 from barnabas.storage.disk.memory import Refusable
 from barnabas.storage.records.batch import Record
-from support.cluster_world import NODES, Cluster
+from support.worlds.cluster_world import NODES, Cluster
 
 CONFIGS = {"min.insync.replicas": "2"}
 

@@ -23,7 +23,7 @@ from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.actors.metadata.records import PartitionChanged
 from barnabas.actors.replication.round_robin import RoundRobin
 from support.logs import ORDERS, WALL_MS, batch, values
-from support.script_world import TOPIC, Letter, ScriptWorld
+from support.worlds.script_world import TOPIC, Letter, ScriptWorld
 
 
 def partitions(*indexes: int) -> list[Partition]:

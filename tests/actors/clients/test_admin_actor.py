@@ -10,7 +10,7 @@ from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message
 from barnabas.actors.messages.admin import AdminDone, CreateTopic
-from support.client_world import ClientWorld
+from support.worlds.client_world import ClientWorld
 
 
 class Outcomes(AdminCallbacks):

@@ -9,7 +9,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.admin import ConfigDescription, ConfigResource, ConfigsDescribed, DescribeConfigs
 from barnabas.actors.messages.describe_cluster import Describe, Described, TopicDescription
 from barnabas.actors.messages.leadership import FetchLeadership
-from support.client_world import ClientWorld
+from support.worlds.client_world import ClientWorld
 
 pytestmark = pytest.mark.parametrize(
     "command",

@@ -38,8 +38,8 @@ from barnabas.actors.messages.consume import (
 )
 from barnabas.actors.messages.envelope import Partition
 from barnabas.storage.records.batch import Record, encode_batch
-from support.client_world import ClientWorld
 from support.consumer_outcomes import Shelf
+from support.worlds.client_world import ClientWorld
 
 
 def reading(start: Start, partitions: int = 1, **options: object) -> tuple[ClientWorld, Shelf, ConsumerActor]:

@@ -11,8 +11,8 @@ from barnabas.actors.clients.commands import AssignTopics, ChunksConsumed, Start
 from barnabas.actors.clients.consumer import ConsumerActor
 from barnabas.actors.clients.consumer_callbacks import ConsumerSettings
 from barnabas.actors.messages.consume import EARLIEST
-from support.client_world import ClientWorld
 from support.consumer_outcomes import Shelf
+from support.worlds.client_world import ClientWorld
 
 
 @settings(max_examples=40)

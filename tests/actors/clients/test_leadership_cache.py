@@ -15,7 +15,7 @@ from barnabas.actors.messages.leadership import (
     LeadershipUpdate,
     PartitionLeader,
 )
-from support.client_world import ClientWorld
+from support.worlds.client_world import ClientWorld
 
 
 class Listener(Actor):

@@ -26,7 +26,7 @@ from barnabas.cluster import Cluster as RealCluster
 from barnabas.cluster.directory.event_file import RecordedEvent, happened
 from barnabas.simulation.network import HostileNetwork, NetworkRates
 from barnabas.simulation.world import Boot, Host, World
-from support.cluster_world import NODES, Cluster
+from support.worlds.cluster_world import NODES, Cluster
 
 
 class Watched(Cluster):

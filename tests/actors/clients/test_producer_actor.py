@@ -12,9 +12,9 @@ from barnabas.actors.messages.envelope import Partition, PeerBack, PeerGone
 from barnabas.actors.messages.leadership import FetchLeadership, Leadership
 from barnabas.actors.messages.produce import GiveProducerId, Produce, Produced, ProducedBatch
 from barnabas.storage.records.batch import Record, parse_header
-from support.client_world import LOCAL, ClientWorld
 from support.producer_outcomes import Outcomes
-from support.producer_scene import ready, send, silence
+from support.scenes.producer_scene import ready, send, silence
+from support.worlds.client_world import LOCAL, ClientWorld
 
 
 def headers(world: ClientWorld) -> list[tuple[str, int, int, int]]:

@@ -16,8 +16,8 @@ from barnabas.actors.clients.commands import Close, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.clients.producer_callbacks import ProducerSettings
 from barnabas.storage.records.batch import Record
-from support.client_world import ClientWorld
 from support.producer_outcomes import Outcomes
+from support.worlds.client_world import ClientWorld
 
 
 def run(seed: int, loss: float, double: float, slow: int, delivery_timeout_ms: int, acks: int = -1) -> None:

@@ -8,8 +8,8 @@ from barnabas.actors.kernel import Incarnation, Message
 from barnabas.actors.messages.envelope import PeerGone
 from barnabas.actors.messages.produce import Produce, Produced
 from barnabas.storage.records.batch import Record, parse_header
-from support.client_world import ClientWorld
-from support.producer_scene import ready, send, silence
+from support.scenes.producer_scene import ready, send, silence
+from support.worlds.client_world import ClientWorld
 
 
 def requests(world: ClientWorld) -> list[tuple[str, list[int]]]:

@@ -15,7 +15,7 @@ from barnabas.actors.messages.metrics import ReplicaMeasure
 from barnabas.cli.main import main
 from barnabas.client.errors import Refused, UnknownTopic
 from barnabas.client.tracer import Tracer
-from support.cluster_world import NODES, Cluster
+from support.worlds.cluster_world import NODES, Cluster
 
 
 class Seen:

@@ -11,7 +11,7 @@ from barnabas.actors.events.controller import BrokerFencedEvent, BrokerUnfencedE
 from barnabas.actors.kernel import Incarnation, Millis
 from barnabas.actors.messages.brokers import BrokerHeartbeat
 from barnabas.simulation.network import HostileNetwork, NetworkRates
-from support.cluster_world import NODES, Cluster
+from support.worlds.cluster_world import NODES, Cluster
 
 
 def beat(sequence: int, answered: int, life: int = 1) -> BrokerHeartbeat:

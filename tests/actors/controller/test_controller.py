@@ -35,7 +35,7 @@ from barnabas.actors.messages.metadata import FetchMetadata, MetadataRange, Meta
 from barnabas.actors.metadata.codec import decode_batches, encode_records
 from barnabas.actors.metadata.image import ImpossibleRecord, MetadataImage, load_latest
 from barnabas.actors.metadata.records import BrokerFenced, LeaderChanged
-from support.controller_scene import Scene
+from support.scenes.controller_scene import Scene
 
 
 def test_a_controller_is_active_only_once_it_has_applied_the_first_record_of_its_epoch() -> None:

@@ -7,8 +7,8 @@ from __future__ import annotations
 import pytest
 
 from barnabas.simulation.world.connections import Perfect
-from support.controller_world import LEAST_WORK, ControllerWorld
 from support.seeds import seeds
+from support.worlds.controller_world import LEAST_WORK, ControllerWorld
 
 
 @pytest.mark.parametrize("seed", seeds(3, 5))

@@ -14,7 +14,7 @@ from barnabas.actors.messages.admin import AlterConfigs, ConfigChange, CreateTop
 from barnabas.actors.metadata.broker_configs import TOPIC_NAMES
 from barnabas.actors.metadata.topic_configs import DEFINITIONS
 from support.administered import CLIENT, Administered
-from support.cluster_world import Cluster, lost
+from support.worlds.cluster_world import Cluster, lost
 
 LINES = Path(__file__).with_name("kafka_topic_configs.txt").read_text().splitlines()
 KAFKA = {name: rest for name, *rest in (line.split(" | ") for line in LINES if not line.startswith("#"))}

@@ -13,8 +13,8 @@ from barnabas.actors.messages.envelope import PeerGone
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import LevelRaised, ProducerIdsTaken
 from barnabas.actors.quorum.voters import Voter, VoterSet
-from support.controller_scene import ASKER, Scene
 from support.recording import Recording
+from support.scenes.controller_scene import ASKER, Scene
 
 
 def knowing(scene: Scene, level: int) -> Scene:

@@ -13,7 +13,7 @@ from barnabas.actors.messages.brokers import (
     ReportDamage,
 )
 from barnabas.actors.messages.envelope import PeerGone
-from support.controller_scene import Scene
+from support.scenes.controller_scene import Scene
 
 
 def test_a_broker_is_fenced_until_it_knows_the_metadata_of_its_registration() -> None:

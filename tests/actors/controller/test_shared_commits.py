@@ -7,7 +7,7 @@ import pytest
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation
 from barnabas.actors.messages.admin import AdminDone, CreateTopic
-from support.controller_scene import Scene
+from support.scenes.controller_scene import Scene
 
 
 @pytest.fixture

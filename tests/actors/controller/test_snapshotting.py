@@ -22,8 +22,8 @@ from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.simulation.machines import SNAPSHOT_RECORDS
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.disk.memory import MemoryDisk
-from support.cluster_world import Cluster
 from support.recording import OneVoter, Recording
+from support.worlds.cluster_world import Cluster
 
 
 class Busy(Cluster):

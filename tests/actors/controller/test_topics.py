@@ -12,8 +12,8 @@ from barnabas.actors.messages.admin import AdminRequest, CreatePartitions, Creat
 from barnabas.actors.messages.envelope import TopicId
 from barnabas.actors.metadata.image import MetadataImage
 from support.administered import CLIENT, Administered
-from support.controller_scene import Scene
 from support.limits import at_limit
+from support.scenes.controller_scene import Scene
 
 
 def test_a_topic_without_figures_takes_the_defaults() -> None:

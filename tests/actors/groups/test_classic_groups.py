@@ -27,8 +27,8 @@ from barnabas.actors.messages.group_admin import (
 )
 from barnabas.actors.messages.groups import GroupHeartbeat, GroupHeartbeatDone
 from barnabas.actors.messages.offsets import CommitOffsets, NewOffset
-from support.classic_scene import RANGE, STICKY, Classic, formed
-from support.group_scene import ORDERS, Scene
+from support.scenes.classic_scene import RANGE, STICKY, Classic, formed
+from support.scenes.group_scene import ORDERS, Scene
 
 SUBSCRIPTION = b"\x00\x01" + (1).to_bytes(4, "big") + (6).to_bytes(2, "big") + b"orders" + b"\xff\xff\xff\xff"
 

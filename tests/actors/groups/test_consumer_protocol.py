@@ -16,7 +16,7 @@ from barnabas.actors.groups.consumer_protocol import (
     owned_partitions,
     subscribed_topics,
 )
-from support.classic_scene import subscription
+from support.scenes.classic_scene import subscription
 
 
 def text(value: str) -> bytes:

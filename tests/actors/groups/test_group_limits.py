@@ -10,9 +10,9 @@ from barnabas.actors.groups.coordinator_shard import MAX_PARKED
 from barnabas.actors.groups.offsets import MAX_GROUP_OFFSETS, MAX_OFFSETS
 from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
 from barnabas.actors.messages.offsets import MAX_OFFSET_METADATA, CommitOffsets, NewOffset
-from support.classic_scene import Classic
-from support.group_scene import ORDERS, Scene
 from support.limits import at_limit
+from support.scenes.classic_scene import Classic
+from support.scenes.group_scene import ORDERS, Scene
 
 
 @at_limit("coordinator_result.MAX_NAME", "coordinator_result.MAX_MEMBER_BYTES")

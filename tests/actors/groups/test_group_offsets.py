@@ -18,7 +18,7 @@ from barnabas.actors.messages.offsets import (
     OffsetsDeleted,
     OffsetsFetched,
 )
-from support.group_scene import HOME, ORDERS, PENS, Scene, everything, settle
+from support.scenes.group_scene import HOME, ORDERS, PENS, Scene, everything, settle
 
 # --- Offsets ---
 

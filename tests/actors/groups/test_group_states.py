@@ -16,8 +16,8 @@ from barnabas.actors.messages.group_admin import DeleteGroup
 from barnabas.actors.messages.offsets import DeleteOffsets, NewOffset
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.storage.records.batch import decode_batch
-from support.classic_scene import RANGE, STICKY, Classic
-from support.group_scene import HOME, ORDERS, PENS, Scene
+from support.scenes.classic_scene import RANGE, STICKY, Classic
+from support.scenes.group_scene import HOME, ORDERS, PENS, Scene
 
 STEPS = 120
 

@@ -14,8 +14,8 @@ from barnabas.actors.events.groups import GroupAssigned
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages.envelope import TopicId, TopicName
 from barnabas.actors.messages.groups import GroupHeartbeatDone, Plan, PlanShare, TopicPartitions
-from support.group_scene import ORDERS, PENS, Member, Scene, everything, settle
 from support.processor_time import processor_time
+from support.scenes.group_scene import ORDERS, PENS, Member, Scene, everything, settle
 
 # --- Joining and sharing ---
 

@@ -11,8 +11,8 @@ from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages.classic_groups import JoinGroup
 from barnabas.actors.messages.coordinator_logs import TermBegan
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
-from support.classic_scene import Classic
-from support.group_scene import HOME, Scene
+from support.scenes.classic_scene import Classic
+from support.scenes.group_scene import HOME, Scene
 
 SESSION_MS = 45_000
 

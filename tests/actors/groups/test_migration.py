@@ -30,8 +30,8 @@ from barnabas.actors.messages.classic_groups import (
 from barnabas.actors.messages.group_admin import DescribeGroup, GroupDescribed
 from barnabas.actors.messages.groups import GroupReply
 from barnabas.storage.records.batch import decode_batch
-from support.classic_scene import Classic, subscription
-from support.group_scene import ORDERS, Member, Scene
+from support.scenes.classic_scene import Classic, subscription
+from support.scenes.group_scene import ORDERS, Member, Scene
 
 ALL = list(range(ORDERS.partitions))
 RETRIED = {ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}

@@ -16,7 +16,7 @@ from barnabas.actors.quorum.voters import VoterSet
 from barnabas.storage.disk.interface import Generation
 from support.logs import flush, grow, new_log
 from support.recording import Recording
-from support.voter_scene import VOTERS
+from support.scenes.voter_scene import VOTERS
 
 
 @pytest.mark.parametrize(("last_epoch", "diverging"), [(2, None), (1, (1, 2))])

@@ -4,7 +4,7 @@ import pytest
 
 from barnabas.simulation.state_views import raft_of
 from barnabas.simulation.world import Perfect
-from support.raft_world import RaftWorld
+from support.worlds.raft_world import RaftWorld
 
 
 @pytest.fixture(params=range(3))

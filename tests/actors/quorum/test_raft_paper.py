@@ -12,8 +12,8 @@ from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartitio
 from barnabas.actors.quorum.config import ElectionTimer, LeaderTimer
 from barnabas.actors.quorum.state import read
 from support.logs import P0
-from support.raft_world import Append
-from support.voter_scene import MS, VOTERS, Quorum, Voter1
+from support.scenes.voter_scene import MS, VOTERS, Quorum, Voter1
+from support.worlds.raft_world import Append
 
 # --- Votes (paper 5.2, figure 2) ---
 

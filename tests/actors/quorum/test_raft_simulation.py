@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 
-from support.raft_world import RaftWorld
 from support.seeds import seeds
+from support.worlds.raft_world import RaftWorld
 
 
 @pytest.mark.parametrize("seed", seeds(6, 12))

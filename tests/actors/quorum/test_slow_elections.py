@@ -12,8 +12,8 @@ import pytest
 from barnabas.actors.messages.replication import Fetch
 from barnabas.simulation.state_views import raft_of
 from barnabas.simulation.world import Perfect
-from support.raft_world import RaftWorld
-from support.voter_scene import Voter1
+from support.scenes.voter_scene import Voter1
+from support.worlds.raft_world import RaftWorld
 
 MS = 1000
 

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.actors.events.controller import IsrChanged
 from barnabas.simulation.network import HostileNetwork, NetworkRates
-from support.cluster_world import NODES, Cluster, lost
+from support.worlds.cluster_world import NODES, Cluster, lost
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -8,7 +8,7 @@ from barnabas.actors.messages.produce import Produce, ProduceBatch
 from barnabas.actors.messages.replication import Fetch
 from barnabas.actors.metadata.records import PartitionChanged
 from barnabas.storage.records.batch import Record, encode_batch
-from support.script_world import TOPIC, WALL_MS, ScriptWorld
+from support.worlds.script_world import TOPIC, WALL_MS, ScriptWorld
 
 ORDERS = Partition(TOPIC, 0)
 

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.actors.events.broker import ExpiryPaused, LogStartMoved
 from barnabas.actors.metadata.broker_configs import RETENTION_CHECK
-from support.cluster_world import NODES, Cluster, lost
+from support.worlds.cluster_world import NODES, Cluster, lost
 
 INTERVAL_MS = 6000
 TEN_DAYS_MS = 864_000_000

@@ -8,7 +8,7 @@ from barnabas.actors.clients.commands import SendRecords
 from barnabas.actors.clients.producer import ProducerActor
 from barnabas.actors.replication.fetch_sessions import HIGH_WATERMARK_DELAY_MS
 from barnabas.storage.records.batch import Record
-from support.cluster_world import MS, NODES, Cluster
+from support.worlds.cluster_world import MS, NODES, Cluster
 
 
 class Counting(Cluster):

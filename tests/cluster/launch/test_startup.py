@@ -157,7 +157,7 @@ def emptied(node: Path) -> None:
             gone,
             "mount its disk, or else leave the node off: with an older copy of its data it might vote twice.",
         ),
-        (zeroed, "cannot be used: meta.properties is damaged: put back a copy of this one file, which never changes."),
+        (zeroed, "cannot be used: meta.properties is damaged: put back a copy of this one file."),
         (emptied, "might vote twice: leave the node off, and never restore its files."),
     ],
 )

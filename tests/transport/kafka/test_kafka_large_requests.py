@@ -18,7 +18,7 @@ from barnabas.transport.kafka.codec import messages
 from barnabas.transport.kafka.metadata_view import uuid_of
 from barnabas.transport.kafka.supported_apis import SERVED
 from barnabas.transport.kafka.wire import Schema
-from support.kafka_world import KafkaCluster
+from support.worlds.kafka_world import KafkaCluster
 
 pytestmark = pytest.mark.long
 

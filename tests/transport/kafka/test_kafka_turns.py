@@ -10,7 +10,7 @@ from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
 from barnabas.transport.kafka.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.transport.kafka.request_context import BROKER
 from support.kafka_client import batch, produce_request, values
-from support.kafka_world import KafkaCluster
+from support.worlds.kafka_world import KafkaCluster
 
 SLICES = 100
 

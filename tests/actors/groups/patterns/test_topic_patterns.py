@@ -12,8 +12,8 @@ from barnabas.actors.groups.patterns.matching import MAX_PATTERN, SPARE_RESULTS,
 from barnabas.actors.groups.patterns.syntax import MAX_NESTING, MAX_REPEAT
 from barnabas.actors.messages.envelope import TopicId, TopicName
 from barnabas.actors.messages.groups import AT_LEADER
-from support.group_scene import PENS, Scene, settle
 from support.limits import at_limit
+from support.scenes.group_scene import PENS, Scene, settle
 
 TOKENS = r"""a a b A 1 - _ . . .* \. * + ? *? | | ( ) (a|b) (a*) (|-) (?: (?i)a (?i:b) (?-i:a) (?= [ [^ ] [a-c] [^a]
 [[:upper:]] [[:^digit:]] [\w-] {2} {1,} {0,2} {,2} {2,1} { } ^ $ \b \B \A \z \d \W \s \pL \p{Lu} \P{^Nd} \p{Latin} \x61

@@ -8,8 +8,8 @@ from barnabas.actors.clients.producer_callbacks import ProducerSettings
 from barnabas.actors.kernel import Message
 from barnabas.actors.messages.produce import Produce, Produced
 from barnabas.storage.records.batch import Record
-from support.client_world import ClientWorld
 from support.producer_outcomes import Outcomes
+from support.worlds.client_world import ClientWorld
 
 
 def ready(partitions: int = 1, **options: int) -> tuple[ClientWorld, Outcomes, ProducerActor]:

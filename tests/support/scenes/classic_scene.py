@@ -21,7 +21,7 @@ from barnabas.actors.messages.classic_groups import (
     SyncGroup,
 )
 from barnabas.actors.messages.offsets import OffsetsCommitted
-from support.group_scene import Scene
+from support.scenes.group_scene import Scene
 
 RANGE = JoinProtocol("range", b"range of it")
 STICKY = JoinProtocol("sticky", b"sticky of it")

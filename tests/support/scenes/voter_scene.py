@@ -25,8 +25,8 @@ from barnabas.simulation.world import Boot, World
 from barnabas.storage.disk.interface import Generation, JobId, flush_now
 from barnabas.storage.disk.memory import MemoryDisk
 from support.logs import batch
-from support.raft_world import VoterActor
 from support.recording import Recording
+from support.worlds.raft_world import VoterActor
 
 VOTERS = {number: Voter(f"c{number}", f"d{number}") for number in (1, 2, 3)}
 MS = 1000

@@ -17,8 +17,8 @@ from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world.listeners import SimulatedListener
 from barnabas.storage.disk.interface import Buffer
 from barnabas.transport.kafka.limits import Limits
-from support.cluster_world import Cluster
 from support.kafka_client import KafkaClient
+from support.worlds.cluster_world import Cluster
 
 HOST = "kafka-client"
 

@@ -1,0 +1,1 @@
+"""Scenes for tests: one actor or client, whose peers the test plays."""

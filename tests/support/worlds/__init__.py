@@ -1,0 +1,1 @@
+"""Simulated worlds for tests: several actors with a network, disks and a clock."""
