@@ -109,7 +109,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "actors.broker.writes",
             "        if full:\n",
             "        if full:\n"
-            "            from ...storage.records import parse_header\n"
+            "            from ...storage.records.batch import parse_header\n"
             "\n"
             "            replica.log.producers.apply(replace(parse_header(batch.batch.data), base_offset=replica.log.end))\n",
         ),

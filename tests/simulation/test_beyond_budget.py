@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.simulation import swarm
+from barnabas.simulation import swarm_draw
 from barnabas.simulation.beyond_budget import BeyondChecker, missing, settle
 from barnabas.simulation.cluster_budget import LEAST_WORK
 from barnabas.simulation.history import Op
@@ -19,7 +19,7 @@ from support.seeds import seeds
 @pytest.mark.parametrize("seed", seeds(1, 3))
 @pytest.mark.long
 def test_a_cluster_whose_disks_are_all_spoilt_fails_loudly(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(swarm, "BEYOND", 1.0)
+    monkeypatch.setattr(swarm_draw, "BEYOND", 1.0)
     report = simulate(seed, 15, Options(shape=Shape(), beyond=True))
     assert report.swarm.beyond
     assert {*SPOILING} & {*report.swarm.weights}
