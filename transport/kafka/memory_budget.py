@@ -21,6 +21,7 @@ class MemoryBudget:
         self._limits = limits
         self.buffered = 0  # bytes of received requests that have not begun
         self.unread_bytes = 0  # bytes of responses that clients do not read
+        self._granted = 0  # bytes that fetches may read, which were passed to the broker since its last answer to one
         self.starved: dict[PausedReader, None] = {}  # connections that wait until fewer bytes are buffered
 
     @property
@@ -31,10 +32,20 @@ class MemoryBudget:
     @property
     def read_at_once(self) -> int:
         """The number of bytes of records to read before a response begins."""
-        most = self._limits.queued_max_response_bytes
-        if self.unread_bytes > most:
+        most, taken = self._limits.queued_max_response_bytes, self.unread_bytes + self._granted
+        if taken > most:
             return SPARING
-        return AMPLE if self.unread_bytes < AMPLE_SHARE * most else READ_AT_ONCE
+        return AMPLE if taken < AMPLE_SHARE * most else READ_AT_ONCE
+
+    def grant(self) -> int:
+        """Return `read_at_once` for one fetch, and count it: many fetches can arrive before any response exists."""
+        size = self.read_at_once
+        self._granted += size
+        return size
+
+    def answered(self) -> None:
+        """The broker has answered a fetch. So it has seen the earlier ones, which are answered or wait for records."""
+        self._granted = 0
 
     @property
     def piece(self) -> int:

@@ -154,9 +154,15 @@ def test_two_hundred_clients_that_do_not_read_stay_within_the_memory_of_a_broker
         assert len(whole) > 0.9 * ANSWER
         [broker] = [psutil.Process(process.pid) for process in living(cluster.directory)]
         clients = [stack.enter_context(KafkaClient(cluster.kafka)) for _ in range(200)]
-        headers = [client.tell(fetch_request(topic_id)) for client in clients]
+        assert records(client, client.tell(fetch_request(topic_id))) == whole  # the connections are accepted by now
+        broker.suspend()  # it finds all requests at once
+        try:
+            headers = [client.tell(fetch_request(topic_id)) for client in clients]
+        finally:
+            broker.resume()
         for other in clients:
             assert other.socket.recv(1, socket.MSG_PEEK), "its answer has begun"
+        assert broker.memory_info().rss < 400 * MIB
         assert records(client, client.tell(fetch_request(topic_id))) == whole, "others are served"
         assert broker.memory_info().rss < 400 * MIB
         for other, header in zip(clients, headers, strict=True):

@@ -93,13 +93,13 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
         if request.min_bytes == 1:  # a client that asks for more prefers large responses to early ones
             wait = shortened
         most = max(0, min(request.max_bytes, context.listener.limits.fetch_max_bytes))
-        consume = ConsumePartly(
-            context.number, wait, request.min_bytes, most, parts, context.listener.budget.read_at_once
-        )
+        budget = context.listener.budget
+        consume = ConsumePartly(context.number, wait, request.min_bytes, most, parts, budget.grant())
         if offsets_topic is None:
             answers = (await context.ask(BROKER, consume, Consumed)).partitions
         else:
             answers = await _read_translated(consume, offsets_topic, context)
+        budget.answered()
         for found in answers:
             if len(_records(found)):
                 omitted.returned_records(found.partition, context.listener.now)
