@@ -73,7 +73,7 @@ class LogMirror:
         self.end = 0
         self.lines: list[Line] = []
         self._bases: list[int] = []
-        self._log: LogView | None = None
+        self._log: LogView | None = None  # the log at the last update; None: the next update must compare
 
     def update(self, log: LogView) -> MirrorChange:
         """Compare the mirror with the log, and update the mirror."""

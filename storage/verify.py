@@ -201,7 +201,7 @@ class _Verify:
         self.findings: list[Finding] = []
         self.epochs: LeaderEpochCache | None = None
         self.epoch_starts: dict[int, int] = {}  # epoch -> base offset of its first batch
-        self.end = 0
+        self.end = 0  # the offset after the last batch that was checked
 
     def run(self) -> list[Finding]:
         names = set(self.reader.list(self.directory))

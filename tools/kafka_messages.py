@@ -215,7 +215,7 @@ def least_of(field: Field, version: int) -> int:
 def condition(versions: list[int], among: list[int]) -> str:
     """Return the Python condition for the versions that have a field. An empty string means all versions."""
     first, last = versions[0], versions[-1]
-    assert versions == [*range(first, last + 1)], versions
+    assert versions == [*range(first, last + 1)], f"the versions of a field have no gaps: {versions}"
     if versions == among:
         return ""
     if last == among[-1]:

@@ -149,7 +149,7 @@ class GroupMember:
         self._pattern = ""
         self._target: dict[Partition, None] = {}  # the assignment by the coordinator
         self._releasing: dict[Partition, None] = {}  # owned partitions that the application is giving up
-        self._sequence = 0
+        self._sequence = 0  # numbers heartbeats and commits, so that the coordinator recognizes delayed copies
         self._heartbeat_id = 0  # the number of the newest heartbeat
         self._heartbeat_in_flight = False  # whether the newest heartbeat is still unanswered
         self._answered_heartbeat_id = -1  # the number of the newest heartbeat that was answered

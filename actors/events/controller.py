@@ -181,7 +181,7 @@ class MetadataSnapshotWritten(Event, frozen=True):
     """A controller wrote a snapshot of the metadata below offset `end`."""
 
     end: int
-    size: int
+    size: int  # in bytes
 
     def sentence(self) -> str:
         return f"a metadata snapshot was written at offset {self.end} ({self.size} bytes)"

@@ -78,7 +78,7 @@ class GroupCoordinatorShard(Shard):
         self.expiry = OffsetExpiry(self, settings)
         self._protocols = ProtocolSwitch(self, self.classic, self.heartbeats, self._serve)
         self._has_room = room  # whether this broker may take another group
-        self._order = Order()
+        self._order = Order()  # the highest sequence number of each member, to recognize delayed requests
         self._loaded_at = Millis(-1)
         self._pending_offsets = PendingOffsets()
         # Answers to changes by clients outside the groups.

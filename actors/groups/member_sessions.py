@@ -27,7 +27,7 @@ class MemberSessions:
 
     def __init__(self) -> None:
         self.ends: Deadlines[Place] = Deadlines()
-        self._routes: dict[Place, str] = {}
+        self._routes: dict[Place, str] = {}  # the connection of each member's last request
         self._members_by_connection: dict[str, dict[Place, None]] = {}  # by connection
         self._disconnected: set[Place] = set()  # members whose connections have closed
         # Members whose sessions ran out during an interruption: its end, and the time that they got to return.

@@ -54,7 +54,7 @@ class FetchedPartition(Part, frozen=True):
 
     partition: Partition
     error: ErrorCode
-    leader_epoch: int
+    leader_epoch: int  # as the answering node knows it; with some errors the request's epoch, or -1
     hw: int
     log_start: int
     diverging: tuple[int, int] | None = None

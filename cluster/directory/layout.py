@@ -56,7 +56,7 @@ class FormattedCluster(msgspec.Struct, frozen=True):
     directories: dict[int, str]  # node id -> directory id
     level: int = LEVEL
     here: tuple[int, ...] | None = None  # nodes formatted one by one by `standalone_node`; None: `up` formatted all
-    links: LinkPorts | None = None  # None: nodes connect to each other directly
+    links: LinkPorts | None = None  # the ports of the proxy between the nodes; None: they connect directly
     free: tuple[str, ...] = ()  # addresses with automatically chosen ports; another start may choose others
     # The cluster level for which all nodes were last started together. A node that is started alone does not change it.
     wanted_level: int = 1

@@ -132,7 +132,7 @@ class _ConsumerOutlet:
         self.positions: dict[tuple[str, int], int] = {}
         self._asked: dict[object, Micros] = {}
         self._beginning_again = False
-        self.ends: dict[tuple[str, int], int] = {}
+        self.ends: dict[tuple[str, int], int] = {}  # the end offsets that the last lookup found
 
     @property
     def asking(self) -> bool:

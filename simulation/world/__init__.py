@@ -97,7 +97,7 @@ class World:
         self.lets_die: tuple[type[BaseException], ...] = (StorageError, Killed)
         self._codec = Codec()
         self._heap: list[tuple[Micros, bool, int, Callable[[], None]]] = []
-        self._sequence = 0
+        self._sequence = 0  # numbers the heap's entries, to break ties
         self._connections = Connections(self)
         self.streams = Streams(self)
         self._waiting: dict[str, list[tuple[str, list[bytes]]]] = {}

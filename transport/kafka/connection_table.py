@@ -22,7 +22,7 @@ class ConnectionTable:
     """All connections, until their transports and their last requests have ended. At most `most` have a transport."""
 
     def __init__(self, state: ListenerState, most: int) -> None:
-        self._state = state
+        self._state = state  # what all connections of the listener share
         self._most = most
         self.by_route: dict[str, Connection] = {}
         self.turns: deque[Connection] = deque()  # connections with work for the dispatcher, each at most once

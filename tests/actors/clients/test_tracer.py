@@ -137,9 +137,13 @@ def real() -> Iterator[RealCluster]:
 
 def test_the_times_of_a_real_record_are_in_an_order_that_can_be(real: RealCluster) -> None:
     with Tracer(real.bootstrap) as tracer:
-        tracer.trace("orders", 1)
-        way = tracer.trace("orders", 1, size=1000)
-    assert (way.offset, way.bytes, way.leader) == (1, 1000, real.leader("orders", 1))
+        first = tracer.trace("orders", 1)
+        for number in range(1, 10):  # a trace leaves out a replica that is silent for 100 ms, as on a busy machine
+            way = tracer.trace("orders", 1, size=1000)
+            assert way.offset == first.offset + number
+            if len(way.steps) == 12:
+                break
+    assert (way.bytes, way.leader) == (1000, real.leader("orders", 1))
     at = {(step.what, step.broker): step for step in way.steps}
     assert len(at) == 3 + 3 * 3, "three steps of clients, and three at each of three replicas"
     told, acknowledged = at["sent", 0], at["acknowledged", 0]

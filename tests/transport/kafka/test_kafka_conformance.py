@@ -5,6 +5,8 @@ import sys
 import tomllib
 from pathlib import Path
 
+import pytest
+
 TOOL = Path(__file__).resolve().parents[3] / "tools" / "kafka_conformance"
 
 
@@ -17,6 +19,7 @@ def test_every_api_and_version_differs_only_as_documented() -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_so_does_a_broker_that_is_neither_controller_nor_coordinator():
     done = check("--cluster")
     assert done.returncode == 0, done.stdout + done.stderr
