@@ -4,7 +4,7 @@ A cluster has one level. It is 1 until the metadata log has a `LevelRaised` reco
 knows the levels up to its `HIGHEST_LEVEL`, and names that number in every envelope. The active controller raises the
 level only if all nodes know it (`controller.level_changes`).
 
-Whatever an earlier release cannot read belongs to a level, and waits for it:
+A node sends or stores an item that an earlier release cannot read only from the level of that item:
 
     a metadata record   `MetadataRecord.since_level`: the controller does not write it below this level
     a message           `Message.since_level`: send it only if the cluster has this level, or the peer knows it. Native
@@ -31,7 +31,7 @@ HIGHEST_LEVEL = max(FIRST_RELEASE)
 
 
 class Levels:
-    """What one node knows about levels: its own highest one, those of its peers, and that of its data directory."""
+    """The levels that one node knows: its own highest one, those of its peers, and that of its data directory."""
 
     def __init__(self, endpoint: str, highest: int = HIGHEST_LEVEL) -> None:
         self.highest = highest

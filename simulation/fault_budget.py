@@ -1,4 +1,4 @@
-"""What the nemesis must ask before a fault that may lose data, and what it must report afterwards.
+"""The questions that the nemesis must ask before a fault that may lose data, and its reports afterwards.
 
 `cluster_budget` has the answers for a cluster of brokers.
 """

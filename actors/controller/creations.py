@@ -1,4 +1,4 @@
-"""What the controller must know about all topics to create some: it counts once, and not once for each new topic."""
+"""Facts about all topics that the controller needs to create more. It counts them once, not for each new topic."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""What all coordinators share: an actor keeps its state in a partition, and answers after the commit."""
+"""The shared parts of all coordinators: an actor keeps its state in a partition, and answers after the commit."""

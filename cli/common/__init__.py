@@ -1,1 +1,1 @@
-"""What several commands share: arguments, output, and the display of progress."""
+"""The parts that several commands share: arguments, output, and the display of progress."""

@@ -1,1 +1,1 @@
-"""What the blocking clients and those for asyncio share. Applications do not import from here."""
+"""The code that blocking and asyncio clients share. Applications do not import from here."""

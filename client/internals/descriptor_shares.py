@@ -25,7 +25,7 @@ SCARCE = 200  # with fewer free descriptors, a new client is frugal
 
 
 class _ProcessShare:
-    """What the clients of this process have together."""
+    """The state that the clients of this process share."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()

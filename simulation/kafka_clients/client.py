@@ -130,7 +130,7 @@ class BrokerConnection:
 
 
 class Topic(NamedTuple):
-    """What a client knows about a topic."""
+    """A client's metadata of a topic."""
 
     id: bytes
     partitions: int

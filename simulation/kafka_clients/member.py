@@ -1,4 +1,4 @@
-"""What the members of both group protocols share: the coordinator, taking and giving up partitions, and commits.
+"""The shared parts of members of both group protocols: the coordinator, taking and giving up partitions, and commits.
 
 A subclass runs its protocol in `take_part`, and calls `reconcile` with the partitions that the member shall own. Its
 heartbeats continue while the application releases partitions. A commit is sent once, as by `commitAsync`.

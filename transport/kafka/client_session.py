@@ -1,4 +1,4 @@
-"""What the handlers know about the client of one connection, from one request to the next."""
+"""The state that handlers keep about the client of one connection, from one request to the next."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the listener needs from its surroundings: a clock with timers, a byte stream for each client, and the node.
+"""The interfaces that the listener needs: a clock with timers, a byte stream for each client, and the node.
 
 asyncio's loop and transports have these methods, and so have their twins in the simulator.
 """
