@@ -88,7 +88,7 @@ class LogMirror:
             # no input truncates a log and then appends exactly up to the old end
             return MirrorChange(None, (), (), gone)
         self._log = log
-        had = self.end
+        had, began = self.end, self.begin
         headers = self._continuing(log)
         removed: tuple[Line, ...] = ()
         if headers is None:
@@ -124,7 +124,8 @@ class LogMirror:
         self.lines += added
         self._bases += [line.base for line in added]
         self.end = added[-1].end if added else max(at, self.begin if not self.lines else at)
-        return MirrorChange(at if removed else None, removed, tuple(added), gone)
+        cut = max(at, min(began, self.begin))  # the batch that contains the log start has no entry, and may remain
+        return MirrorChange(cut if removed else None, removed, tuple(added), gone)
 
     def line_at(self, offset: int) -> Line | None:
         """Return the batch that contains an offset."""

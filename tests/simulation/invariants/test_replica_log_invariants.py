@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import nullcontext
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
@@ -66,6 +67,19 @@ def test_a_tail_that_came_back_is_not_taken_for_holes() -> None:
     committed = [Line(base, base + 1, 8 if base < 2 else 9, base, base, (2, 0), base) for base in range(4)]
     found = [(header.base_offset, header.leader_epoch) for header in UncompactedLog(log, committed).batches_from(0)]
     assert found == [(0, 8), (1, 8), (2, 8), (3, 8)]
+
+
+def test_a_log_that_keeps_only_the_batch_around_its_start_is_cut_at_the_end_of_this_batch() -> None:
+    """Found by seed 491110750397231: the mirror said that the log was cut at its start, below the durable offset."""
+    log = Log.open(MemoryDisk(Random(1)), "expiring-0", bytes(16), LogSettings(), None)
+    record: RawRecord = (b"k", b"v", (), 1, -1)
+    for base in (0, 3):
+        log.append_replica(encode_batch([record] * 3, base_offset=base, leader_epoch=0))
+    mirror = LogMirror({})
+    mirror.update(SimpleNamespace(start=0, end=6, batches_from=log.batches_from))
+    mirror.update(SimpleNamespace(start=2, end=6, batches_from=log.batches_from))
+    log.truncate_to(3)
+    assert mirror.update(SimpleNamespace(start=2, end=3, batches_from=log.batches_from)).cut == 3
 
 
 def test_a_voter_that_died_while_it_cut_its_log_had_taken_back_what_it_called_durable() -> None:
