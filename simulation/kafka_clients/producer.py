@@ -19,7 +19,7 @@ from ...actors.kernel import Address, Context, Message, Millis
 from ...storage.records.batch import encode_batch
 from ...transport.kafka.messages.init_producer_id import InitProducerIdRequest
 from ...transport.kafka.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
-from .client import BACKOFF_MS, NO_COORDINATOR, KafkaClient, Place, Setup, by_topic, spawn
+from .client import BACKOFF_MS, NO_COORDINATOR, BrokerConnection, KafkaClient, Place, Setup, by_topic, spawn
 
 IN_FLIGHT = 5
 
@@ -35,7 +35,7 @@ class _Batch(msgspec.Struct, eq=False):
     number: int  # counts the batches of the partition
     sequence: int
     data: bytes = b""  # empty until the batch is sent
-    at: str | None = None  # the broker whose response is awaited
+    at: BrokerConnection | None = None  # where its response is awaited
     oldest: bool = False  # all earlier batches had been acknowledged when it was last sent
 
 
@@ -89,7 +89,7 @@ class KafkaProducer(KafkaClient):
         ready: dict[str, list[_Batch]] = {}
         for place, queue in self._queues.items():
             if queue and place not in self._resting and (leader := self.leader(place)):
-                batch = self._next_batch(queue, leader)
+                batch = self._next_batch(queue, self.connections.get((leader, "")))
                 if batch is not None and len(self.connection(leader).in_flight) < IN_FLIGHT:
                     ready.setdefault(leader, []).append(batch)
         if not ready:
@@ -97,33 +97,34 @@ class KafkaProducer(KafkaClient):
         leader, batches = next(iter(ready.items()))
         return leader, [self.random.choice(batches)] if self.library.one_batch_a_request else batches
 
-    def _next_batch(self, queue: list[_Batch], leader: str) -> _Batch | None:
+    def _next_batch(self, queue: list[_Batch], leader: BrokerConnection | None) -> _Batch | None:
         # A broker recognises only the last five batches of a producer, and later ones may be acknowledged first.
         window = [batch for batch in queue[:IN_FLIGHT] if batch.number < queue[0].number + IN_FLIGHT]
         position = next((position for position, batch in enumerate(window) if batch.at is None), None)
-        if position is None:
+        # A real client takes back all requests of a connection that has ended, before it sends on the next one.
+        if position is None or any(batch.at and batch.at.stream.is_closing() for batch in window):
             return None
         batch = window[position]
         if self.library.drains:
-            waits = any(later.at for later in window[position:]) or any(e.at != leader for e in window[:position])
+            waits = any(later.at for later in window[position:]) or any(e.at is not leader for e in window[:position])
         else:
             waits = position > 0 and bool(batch.data)
         return None if waits else batch
 
     async def _send(self, leader: str, batches: Sequence[_Batch]) -> None:
+        connection = self.connection(leader)
         for batch in batches:
-            batch.at, batch.oldest = leader, self._queues[batch.place][0] is batch
+            batch.at, batch.oldest = connection, self._queues[batch.place][0] is batch
             batch.data = batch.data or self._encode(batch)
         topics = by_topic((batch.place[0], PartitionProduceData(batch.place[1], batch.data)) for batch in batches)
         request = ProduceRequest(None, self._acks, self.setup.timeout_ms, [TopicProduceData(*each) for each in topics])
         if self._acks == 0:
-            connection = self.connection(leader)
             if connection.tell(request).correlation == 1:
                 self.refresh()  # perhaps the last connection was closed because the leader has changed
             for batch in batches:
                 self._written(batch, -1)
             return
-        response = await self.connection(leader).ask(request)
+        response = await connection.ask(request)
         topic_responses = () if response is None else response.responses
         results = {(topic.name, each.index): each for topic in topic_responses for each in topic.partition_responses}
         for batch in batches:

@@ -61,6 +61,24 @@ def test_a_producer_has_five_requests_in_flight_and_repeats_them_at_the_next_lea
     assert report.premises["P8"] >= report.premises["P22"] > 20
 
 
+@pytest.mark.usefixtures("library")
+def test_a_producer_sends_nothing_on_a_new_connection_before_it_has_taken_back_the_requests_of_the_old_one() -> None:
+    """Found by seed 139229407789152: a later batch of a partition overtook the first one, which was lost."""
+
+    def scenario(stage: KafkaStage) -> None:
+        producer = stage.workloads["kafka"].models()["p1"]
+        stage.network.cut([("p1", stage.leader)], stage.world.now + 1_000_000)
+        old = producer.connection(stage.leader)
+        stage.until(lambda: len(old.in_flight) == 2)
+        take_back, old.connection_lost = old.connection_lost, lambda: None
+        old.stream.abort()
+        stage.wait(0.3)  # the application writes more
+        assert not producer.connection(stage.leader).in_flight
+        take_back()
+
+    assert play(scenario, 1, KafkaStage).violations == []
+
+
 @pytest.mark.parametrize("protocol", ["classic", "consumer", "both"])
 def test_members_share_the_partitions_while_members_and_the_coordinator_change(protocol: str) -> None:
     def scenario(stage: ScenarioStage) -> None:
