@@ -10,7 +10,8 @@ its next start.
 A full disk or a lack of file descriptors may be temporary. If a necessary write fails for this reason, the replica is
 closed in the same way. When there is room again and all earlier writes are durable, the broker reads the log again,
 opens it, and reports this to the controller. (If it is enough to refuse a request, nothing is closed: see `writes`.)
-A log that has lost its topic id is read again in the same way.
+A log that has lost its topic id is read again in the same way, since a person may restore the file. As soon as another
+replica can lead, the broker reports the log as damaged instead, and then copies it again.
 
 A failed write or flush concerns the whole disk, because the kernel may have dropped other pages too. A lack of memory
 concerns the whole process. These errors are raised again and stop the node.
@@ -26,7 +27,7 @@ import msgspec
 from ...storage.disk.interface import DiskFull, Generation, OutOfDescriptors, StorageError
 from ..events import broker as events
 from ..kernel import Context
-from ..messages.brokers import AlterReplicaState
+from ..messages.brokers import AlterReplicaState, ReportDamage
 from ..messages.envelope import Partition
 from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
@@ -40,6 +41,7 @@ class _Offline(msgspec.Struct, frozen=True):
     cause: str
     passes: bool  # it may be opened again when there is room
     written: Generation  # the flush generation at which all earlier writes are durable
+    nameless: bool = False  # the log has lost its topic id
 
 
 class OfflineReplicas:
@@ -87,8 +89,9 @@ class OfflineReplicas:
         cause, details = _described(error)
         state = image.partitions.get(partition)
         if state is not None and self._broker in state.replicas:  # otherwise its files were to be deleted anyway
-            passes = isinstance(error, DiskFull | OutOfDescriptors | NamelessLog)
-            self._offline[partition] = _Offline(cause, passes, ctx.disk.flush_lazy())
+            nameless = isinstance(error, NamelessLog)
+            passes = nameless or isinstance(error, DiskFull | OutOfDescriptors)
+            self._offline[partition] = _Offline(cause, passes, ctx.disk.flush_lazy(), nameless)
         name = image.name(partition) if replica is None else f"{replica.topic}-{partition.index}"
         ctx.emit(events.ReplicaOffline(broker=self._broker, partition=name, traceback=details, cause=cause))
         if replica is not None:
@@ -121,8 +124,21 @@ class OfflineReplicas:
         room = any(offline.passes for offline in self._offline.values()) and room_for_records(ctx.disk) > 0
         for partition, offline in self._offline.items():
             self.report(partition, ctx)
+            if offline.nameless:
+                self._leave_elr_to_others(partition, ctx)
             if room and offline.passes and offline.written <= ctx.disk.synced:
                 self._replicas.read_again(partition, self._metadata.image, ctx)
+
+    def _leave_elr_to_others(self, partition: Partition, ctx: Context) -> None:
+        """Report a nameless log as damaged if another replica leads, or waits for this one to be elected."""
+        image = self._metadata.image
+        state = image.partitions.get(partition)
+        if state is None or self._broker not in state.elr:
+            return
+        others = {state.leader, *(claim.broker for claim in state.claims)} - {-1, self._broker, *state.offline}
+        if any(map(image.may_lead, others)):
+            report = ReportDamage(self._broker, self._lifecycle.broker_epoch, partition, state.leader_epoch)
+            self._controllers.tell_active(report, ctx)
 
     def reopened(self, ctx: Context) -> list[Partition]:
         """Return the partitions whose logs were read again and are intact, so that they may be opened."""

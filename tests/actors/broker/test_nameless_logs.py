@@ -4,6 +4,7 @@ import pytest
 
 from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.events.broker import LogQuarantined, ReplicaOffline
+from barnabas.simulation.swarm import Shape
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.records.batch import Record
 from support.worlds.cluster_world import NODES, Cluster, lost
@@ -56,4 +57,22 @@ def test_a_replica_is_copied_again_when_others_have_its_records(alone):
         cluster.world.start(name)
     cluster.until(lambda: bool(cluster.told(LogQuarantined)) and cluster.whole(), 20_000)
     assert "orders-0/partition.metadata" in cluster.told(LogQuarantined)[0].cause
+    assert lost(cluster) == []
+
+
+@pytest.mark.parametrize("power_loss", [False, True], ids=["another leads", "others wait for its claim"])
+def test_an_eligible_replica_is_copied_again_when_another_one_can_lead(power_loss):
+    """Found by seeds 599100603712741 and 599100603712775: it stayed in the ELR, and so it waited for its file."""
+    cluster = Cluster(min_insync=3, shape=Shape(combined=False)).begin()
+    cluster.produced(3)
+    leader, (nameless, other) = cluster.leader(), cluster.followers()
+    cluster.world.crash(nameless)
+    cluster.until(lambda: len(cluster.isr(leader)) == 2)
+    for name in (leader, other) * power_loss:
+        cluster.world.power_loss(name)
+    restart_with_empty_id(cluster, nameless, "orders-0")
+    for name in (leader, other) * power_loss:
+        cluster.world.start(name)
+    cluster.until(lambda: bool(cluster.told(LogQuarantined)) and cluster.whole(), 20_000)
+    assert cluster.told(ReplicaOffline)
     assert lost(cluster) == []
