@@ -32,6 +32,7 @@ def register(commands: Commands) -> None:
             barnabas up                            three brokers in ./barnabas-data; Ctrl-C stops them
             barnabas up --detach                   the same in the background
             barnabas up --kafka 9092 --brokers 1   one broker, for Kafka clients at 127.0.0.1:9092
+            barnabas up --topic orders:6           with a topic of six partitions
             barnabas up five-brokers --chaos       a cluster file that comes with Barnabas, with all faults allowed
             barnabas up --example > cluster.toml   a cluster file to begin with
             barnabas up cluster.toml --data /tmp/test
@@ -113,11 +114,14 @@ def run_up(arguments: argparse.Namespace) -> int:
         for trouble in started.troubles:
             say(trouble)
         if started.serving:
+            _create_topics(formatted)
             print(f"ready after {time.monotonic() - began:.2f} s; bootstrap {formatted.bootstrap}", flush=True)
             if formatted.kafka:
                 print(f"for Kafka clients: {formatted.kafka}", flush=True)
         else:
             say("no broker serves yet: the nodes continue to start; `barnabas down` stops them")
+            if config.topics:
+                say("no topic was created")
         code = 0 if started.serving else 1
         if arguments.detach and not supervised:
             return code
@@ -127,8 +131,23 @@ def run_up(arguments: argparse.Namespace) -> int:
         raise
 
 
+def _create_topics(formatted: "FormattedCluster") -> None:
+    if not formatted.config.topics:
+        return
+    from ..cluster.launch.start_topics import create_in_a_child
+    from .common.output import say
+
+    created = create_in_a_child(formatted)
+    for name in created.names:
+        print(f"created topic {name}")
+    for difference in created.differences:
+        say(difference)
+
+
 def _chosen_config(arguments: argparse.Namespace) -> "ClusterConfig":
     """Return the configuration in CONFIG, else that of the cluster in the data directory, else a new one."""
+    from msgspec.structs import replace
+
     from ..cluster.directory.layout import ClusterRefused, read_formatted
 
     stored = read_formatted(data_of(arguments)) if arguments.config is None else None
@@ -140,7 +159,7 @@ def _chosen_config(arguments: argparse.Namespace) -> "ClusterConfig":
             f"--brokers is {arguments.brokers}, but the cluster in {stored.directory} has "
             f"{len(stored.config.brokers)}: leave the option out, or start a new cluster with another --data."
         )
-    return stored.asked
+    return replace(stored.asked, topics=())  # a topic that was deleted since stays deleted
 
 
 def _start(config: "ClusterConfig") -> "tuple[FormattedCluster, ForkServer, Started]":

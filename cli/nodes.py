@@ -174,11 +174,13 @@ def run_container(arguments: argparse.Namespace) -> int:
 
 def _run_in_foreground(formatted: "FormattedCluster", node_id: int) -> int:
     from ..cluster.directory.process_registry import forget_myself, record
+    from ..cluster.launch.start_topics import creating_topics
     from ..cluster.node import process as node_process
 
     record(formatted.directory, node_id, os.getpid())
     try:
-        return node_process.run_node(formatted, node_id, _Foreground(node_id), foreground=True)
+        with creating_topics(formatted, lambda sentence: print(sentence, flush=True)):
+            return node_process.run_node(formatted, node_id, _Foreground(node_id), foreground=True)
     finally:
         forget_myself(formatted.directory, node_id)
 

@@ -4,7 +4,7 @@ import argparse
 from typing import TYPE_CHECKING
 
 from . import topic_changes
-from .common.arguments import Commands, add_cluster, add_json, admin_of, positive, seconds
+from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, positive, seconds
 from .common.configs import given
 from .common.majority import lost_since, warn_if_lost
 
@@ -17,14 +17,16 @@ def register(commands: Commands) -> None:
 
     create = verbs.add_parser(
         "create",
-        help="create a topic",
+        help="create topics",
         examples="""
             barnabas topic create orders --partitions 6
+            barnabas topic create orders payments --if-not-exists
             barnabas topic create ledger --replication 3 --config min.insync.replicas=2 --config retention.ms=-1
             barnabas topic create clicks --config durability=os     acknowledged: in the page cache, as in Kafka
         """,
     )
-    create.add_argument("topic", metavar="TOPIC", help="name of the topic")
+    create.add_argument("topics", nargs="+", metavar="TOPIC", help="names of the topics")
+    create.add_argument("--if-not-exists", action="store_true", help="leave a topic that exists as it is, and go on")
     create.add_argument("--partitions", type=positive, default=-1, metavar="N", help="default: that of the cluster")
     create.add_argument("--replication", type=positive, default=-1, metavar="N", help="default: that of the cluster")
     create.add_argument(
@@ -72,12 +74,22 @@ def register(commands: Commands) -> None:
 
 
 def run_create(arguments: argparse.Namespace) -> int:
+    from ..client.errors import TopicExists
+
+    first, *others = arguments.topics
+    if not first.isdigit() and (number := next(filter(str.isdigit, others), None)):
+        raise WrongUsage(f"`{number}` would be the name of a topic: did you mean --partitions {number}?")
     configs = given(arguments.config)
     with admin_of(arguments) as admin:
-        admin.create_topic(
-            arguments.topic, arguments.partitions, arguments.replication, configs, timeout=arguments.timeout
-        )
-    print(f"created topic {arguments.topic}")
+        for name in dict.fromkeys(arguments.topics):
+            try:
+                admin.create_topic(name, arguments.partitions, arguments.replication, configs, arguments.timeout)
+            except TopicExists:
+                if not arguments.if_not_exists:
+                    raise
+                print(f"topic {name} exists already")
+            else:
+                print(f"created topic {name}")
     return 0
 
 

@@ -10,6 +10,7 @@ import os
 import shutil
 import tempfile
 import time
+import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from datetime import timedelta
@@ -26,12 +27,13 @@ from ..client.errors import BarnabasError
 from ..client.internals.fork_guard import ForkGuard
 from ..client.internals.signatures import checked
 from .config.loading import ClusterConfig, load, local
-from .config.overrides import with_broker_configs
+from .config.overrides import Topics, with_broker_configs, with_topics
 from .config.settings import Faults, LinkKind
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
 from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
 from .launch.readiness import await_committed, await_in_sync
+from .launch.start_topics import create_topics
 from .launch.supervisor import choosing_ports, prepare
 from .snapshots import Snapshot, check_usable, copy_identities, fork_config, load_into, save
 
@@ -71,9 +73,13 @@ class Cluster:
         links: LinkKind | None = None,
         faults: Faults | None = None,
         broker_configs: Mapping[str, object] | None = None,
+        topics: Topics | None = None,
     ) -> None:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults` and `broker_configs`
         override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
+
+        The start creates those of `topics` that do not exist: `["orders", "payments:6"]`, or `{"payments": 6}`, or with
+        the keys of [[topic]], `{"users": {"partitions": 3, "configs": {"cleanup.policy": "compact"}}}`.
         """
         self._has_config = config is not None
         if config is None:
@@ -84,6 +90,8 @@ class Cluster:
             config = replace(config, cluster=replace(config.cluster, links=links))
         if faults is not None:
             config = replace(config, cluster=replace(config.cluster, faults=faults))
+        if topics:
+            config = with_topics(config, topics)
         self._broker_configs = dict(broker_configs or {})
         self._config = with_broker_configs(config, self._broker_configs) if broker_configs else config
         self._data = None if data is None else Path(data)
@@ -120,12 +128,18 @@ class Cluster:
             self._backend = hosting(self._formatted, temporary=temporary)
             if self._origin is None:
                 self._backend.start()
+                self._create_topics()
             else:
                 load_into(self._formatted, self._origin)  # meanwhile the launcher imports its modules
                 self._start_in_sync()
         except BaseException:
             self._clean_up(temporary, directory)
             raise
+
+    def _create_topics(self) -> None:
+        if self._config.topics:
+            for difference in create_topics(self._own_admin(), self._config.topics).differences:
+                warnings.warn(difference, RuntimeWarning, stacklevel=2)
 
     def _configured(self, directory: Path) -> ClusterConfig:
         """Return the configuration to start. Without a cluster file, it keeps the topic defaults and the pinned level

@@ -19,6 +19,13 @@ def add_cluster_options(parser: Parser) -> None:
         metavar="PORT",
         help="the port for Kafka clients; node N gets PORT + N - 1 (default: free ports)",
     )
+    parser.add_argument(
+        "--topic",
+        action="append",
+        default=[],
+        metavar="NAME:PARTITIONS",
+        help="create this topic if it does not exist; may be repeated",
+    )
     parser.add_argument("--chaos", action="store_true", help="allow all faults, and connect the nodes through a proxy")
 
 
@@ -42,9 +49,11 @@ def named_config(arguments: argparse.Namespace) -> "ClusterConfig":
 
 
 def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":
-    """Apply --kafka and --chaos."""
-    from ...cluster.config.overrides import for_chaos, with_kafka_ports
+    """Apply --kafka, --topic and --chaos."""
+    from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_topics
 
+    if arguments.topic:
+        config = with_topics(config, arguments.topic)
     if arguments.kafka is not None:
         config = with_kafka_ports(config, arguments.kafka)
     return for_chaos(config) if arguments.chaos else config

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from ...client.arguments import config_texts
 from ...client.user_text import expand_home
 from .addresses import Endpoint, parse_address
 from .rules import problems
@@ -77,6 +78,9 @@ def parse(text: str, name: str = "cluster.toml") -> ClusterConfig:
     nodes = document.get("node")
     for node in nodes if isinstance(nodes, list) else ():
         _add_hosts(node)
+    topics = document.get("topic")
+    for topic in topics if isinstance(topics, list) else ():
+        configs_as_text(topic)
     for table in document.values():
         if isinstance(table, dict):
             table.update({key: without_unit(key, value) for key, value in table.items() if isinstance(value, str)})
@@ -136,6 +140,16 @@ def _dotted_keys(table: dict[str, object], before: str = "") -> Iterator[tuple[s
             yield from _dotted_keys(value, f"{name}.")
         else:
             yield name, value
+
+
+def configs_as_text(topic: object) -> None:
+    """Write the configs in a table of [[topic]] as Kafka does: with dotted names, and values as text without units."""
+    if not (isinstance(topic, dict) and isinstance(topic.get("configs"), dict)):
+        return
+    configs = dict(_dotted_keys(topic["configs"]))
+    plain = {name: value for name, value in configs.items() if isinstance(value, str | int | float)}
+    texts = {name: str(without_unit(name, text)) for name, text in config_texts(plain).items()}
+    topic["configs"] = configs | texts
 
 
 def _add_hosts(node: object) -> None:

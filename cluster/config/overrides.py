@@ -3,16 +3,21 @@
 Each function returns a configuration that is checked like a file, or raises ConfigError.
 """
 
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 
 import msgspec
-from msgspec.structs import fields, replace
+from msgspec.structs import asdict, fields, replace
 
 from .addresses import Endpoint
+from .loading import configs_as_text
 from .rules import problems
-from .settings import BrokerSettings, ClusterConfig
-from .toml_files import ConfigError, expected_value
+from .settings import BrokerSettings, ClusterConfig, Topic
+from .toml_files import ConfigError, convert_table, expected_value
+
+Topics = Mapping[str, int | Mapping[str, object]] | Sequence[str]
+"""Names with their partitions or with a table of [[topic]], or texts of the form NAME[:PARTITIONS[:REPLICAS]]."""
 
 _TOPIC_DEFAULTS = {
     "default.replication.factor": "replication",
@@ -63,6 +68,33 @@ def with_variables(config: ClusterConfig, environment: Mapping[str, object]) -> 
     return with_broker_configs(
         config, {VARIABLES[name]: environment[name] for name in environment if name in VARIABLES}
     )
+
+
+def with_topics(config: ClusterConfig, topics: Topics) -> ClusterConfig:
+    """Add topics to those of [[topic]]. One with the name of a listed topic changes only the values that it gives."""
+    if isinstance(topics, Mapping):
+        tables = [
+            {**(given if isinstance(given, Mapping) else {"partitions": given}), "name": name}
+            for name, given in topics.items()
+        ]
+    else:
+        tables = [_topic_table(text) for text in topics]
+    listed = {topic.name: asdict(topic) for topic in config.topics}
+    added = []
+    for table in tables:
+        configs_as_text(table)
+        name = str(table["name"])
+        added.append(convert_table(listed.pop(name, {}) | table, Topic, f"topic {name}"))
+    kept = (topic for topic in config.topics if topic.name in listed)
+    return _checked(replace(config, topics=(*kept, *added)))
+
+
+def _topic_table(text: str) -> dict[str, object]:
+    found = re.fullmatch(r"([^:]+)(?::([0-9]{1,9}))?(?::([0-9]{1,9}))?", text)
+    if found is None:
+        raise ConfigError(f"a topic is given as {text!r}, expected NAME, NAME:PARTITIONS or NAME:PARTITIONS:REPLICAS.")
+    numbers = {"partitions": found[2], "replication": found[3]}
+    return {"name": found[1], **{key: int(number) for key, number in numbers.items() if number}}
 
 
 def with_kafka_ports(config: ClusterConfig, first: int) -> ClusterConfig:

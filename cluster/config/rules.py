@@ -23,6 +23,7 @@ def problems(config: ClusterConfig) -> Iterator[Problem]:
     yield from _workloads(config)
     yield from _quorum(config)
     yield from _topics(config)
+    yield from _listed_topics(config)
     yield from _patience(config)
 
 
@@ -174,6 +175,34 @@ def _topics(config: ClusterConfig) -> Iterator[Problem]:
             f"`segment_bytes` in [topic_defaults] is {defaults.segment_bytes}, expected at least `max_message_bytes`, "
             f"{defaults.max_message_bytes}",
         )
+
+
+def _listed_topics(config: ClusterConfig) -> Iterator[Problem]:
+    """Find what the controller would refuse, before any node starts."""
+    if not config.topics:
+        return
+    from ...actors.controller.creations import unified
+    from ...actors.controller.topics import MAX_PARTITIONS
+    from ...actors.metadata.internal_topics import INTERNAL_TOPICS
+    from ...actors.metadata.topic_configs import validate
+
+    names: dict[str, str] = {}
+    for index, topic in enumerate(config.topics):
+        name, brokers = topic.name, len(config.brokers)
+        if name in INTERNAL_TOPICS:
+            yield Problem(("topic", index, "name"), f"{name} is an internal topic, which the cluster creates itself")
+        if other := names.get(unified(name)):
+            how = "twice" if other == name else f"beside {other}, but names must differ in more than '.' and '_'"
+            yield Problem(("topic", index, "name"), f"topic {name} is listed {how}")
+        names[unified(name)] = name
+        if (topic.partitions or 0) > MAX_PARTITIONS:
+            text = f"topic {name} has {topic.partitions} partitions, expected at most {MAX_PARTITIONS}"
+            yield Problem(("topic", index, "partitions"), text)
+        if (topic.replication or 0) > brokers:
+            text = f"topic {name} has {topic.replication} replicas, expected at most {brokers}, the number of brokers"
+            yield Problem(("topic", index, "replication"), text)
+        for sentence in validate(topic.configs):
+            yield Problem(("topic", index, "configs"), f"topic {name}: {sentence.removesuffix('.')}")
 
 
 def _patience(config: ClusterConfig) -> Iterator[Problem]:

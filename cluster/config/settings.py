@@ -63,6 +63,7 @@ TopicName = Annotated[
         description="the name of a topic: up to 249 letters, digits, dots, dashes and underscores",
     ),
 ]
+TopicConfigs = Annotated[dict[str, str], Meta(description='a table such as { "retention.ms" = -1 }')]
 GroupName = Annotated[str, Meta(min_length=1, max_length=255, description="a string of 1 to 255 characters")]
 Rate = Annotated[float, Meta(gt=0, le=1e9, description="a number of records a second, above 0")]
 Seconds = Annotated[float, Meta(gt=0, le=1e9, description="a number of seconds above 0")]
@@ -216,7 +217,16 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
         return None if self.kafka_endpoint is None else self.advertised or self.kafka_endpoint.plain
 
 
-class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"nodes": "node"}):
+class Topic(Struct, frozen=True, forbid_unknown_fields=True):
+    """[[topic]]: a topic that each start creates if it does not exist."""
+
+    name: TopicName
+    partitions: Count | None = None  # None means the cluster's default
+    replication: Count | None = None  # None means the cluster's default
+    configs: TopicConfigs = {}
+
+
+class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"nodes": "node", "topics": "topic"}):
     """A whole cluster file. Create it with `loading.load`, `loading.parse` or `loading.local`."""
 
     nodes: tuple[NodeConfig, ...]
@@ -224,6 +234,7 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
     topic_defaults: TopicDefaults = TopicDefaults()
     broker: BrokerSettings = BrokerSettings()
     timing: Timing = Timing()
+    topics: tuple[Topic, ...] = ()
 
     @property
     def controllers(self) -> tuple[NodeConfig, ...]:

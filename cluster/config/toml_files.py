@@ -60,6 +60,13 @@ def convert_toml(name: str, text: str, document: dict[str, object], kind: type[S
     return msgspec.convert(document, type=kind)
 
 
+def convert_table(table: dict[str, object], kind: type[S], where: str) -> S:
+    """Convert a table that comes from no file. Errors call it `where`. Raises ConfigError for the first problem."""
+    for problem in _table(table, kind, (where,), where):
+        raise ConfigError(problem.text + ("" if problem.text.endswith("?") else "."))
+    return msgspec.convert(table, type=kind)
+
+
 def _is_table(kind: object) -> TypeGuard[type[msgspec.Struct]]:
     return isinstance(kind, type) and issubclass(kind, msgspec.Struct)
 

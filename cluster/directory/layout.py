@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ...storage.disk.full_sync import full_sync
 from ..config.link_ports import LinkPorts
 from ..config.ports import asked_again
-from ..config.settings import ClusterConfig, Level, NodeConfig
+from ..config.settings import ClusterConfig, Level, NodeConfig, Topic
 
 RUNTIME_FILE = "cluster.json"
 LOG_FILE = "node.log"
@@ -91,10 +91,11 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         return () if advertised is None else (Listener("PLAINTEXT", node.kafka, advertised),)
 
 
-class _Pin(msgspec.Struct):
-    """`level` of [cluster] in the runtime file. Release 0.2.0 ignores it here, and would refuse it within `config`."""
+class _Outside(msgspec.Struct):
+    """Parts of the configuration that release 0.2.0 would refuse within `config`. It ignores them beside it."""
 
-    pinned_level: Level = "newest"
+    pinned_level: Level = "newest"  # `level` of [cluster]
+    topics: tuple[Topic, ...] = ()
 
 
 def read_formatted(directory: Path) -> FormattedCluster | None:
@@ -108,7 +109,7 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
         raise ClusterRefused(f"{path}: {(error.strerror or 'unreadable').lower()}, expected to read it.") from None
     try:
         formatted = msgspec.json.decode(data, type=FormattedCluster)
-        pin = msgspec.json.decode(data, type=_Pin).pinned_level
+        outside = msgspec.json.decode(data, type=_Outside)
     except msgspec.MsgspecError as error:
         raise ClusterRefused(
             f"{path} is not a runtime file of this version ({error}): restore it, or remove it and start the cluster "
@@ -117,13 +118,15 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
     if formatted.level != LEVEL:
         raise ClusterRefused(f"{path} has level {formatted.level}, this version knows {LEVEL}: use a newer version.")
     moved = str(directory.absolute())  # the user may have moved the whole directory
-    return replace(formatted, config=formatted.config.with_data(moved).with_level(pin))
+    config = replace(formatted.config, topics=outside.topics)
+    return replace(formatted, config=config.with_data(moved).with_level(outside.pinned_level))
 
 
 def write_formatted(formatted: FormattedCluster) -> None:
     """Write the runtime file of the cluster, `DATA/cluster.json`."""
     content = msgspec.to_builtins(formatted, str_keys=True)
     content["pinned_level"] = content["config"]["cluster"].pop("level")
+    content["topics"] = content["config"].pop("topic")
     data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)
 

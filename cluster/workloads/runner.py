@@ -17,7 +17,7 @@ from ...actors.events.workloads import WorkloadAnomalies, WorkloadFinished, Work
 from ...actors.kernel import Event
 from ...client import Admin
 from ...client.errors import BarnabasError, TopicExists
-from ..config.settings import NodeConfig, Workload
+from ..config.settings import NodeConfig, Topic, Workload
 from ..directory.layout import FormattedCluster
 from .clients import WorkloadConsumer, WorkloadProducer
 from .status import WorkloadStatus, write_status
@@ -77,8 +77,10 @@ class WorkloadRunner:
         workload, status, bootstrap = self._workload, self._status, self._formatted.bootstrap
         with Admin(bootstrap) as admin:
             if self._produces:
+                listed = (topic for topic in self._formatted.config.topics if topic.name == workload.topic)
+                new = next(listed, Topic(workload.topic))
                 with suppress(TopicExists):
-                    admin.create_topic(workload.topic, timeout=PATIENCE_S)
+                    admin.create_topic(new.name, new.partitions or -1, new.replication or -1, new.configs, PATIENCE_S)
             [topic] = admin.describe_topics([workload.topic], timeout=PATIENCE_S)
         if self._produces:
             self._client = WorkloadProducer(bootstrap, self._node, workload, len(topic.partitions), status)

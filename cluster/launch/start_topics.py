@@ -1,0 +1,135 @@
+"""Creates the topics that a configuration lists, when its cluster has started.
+
+A start creates each listed topic that does not exist, as any admin client would. It never changes a topic that exists.
+"""
+
+import os
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import NamedTuple, NoReturn
+
+import msgspec
+
+from ...client import Admin
+from ...client.errors import BarnabasError, TopicExists
+from ..config.settings import Topic
+from ..directory.layout import ClusterRefused, FormattedCluster
+
+BROKERS_PATIENCE = 30.0  # seconds that a node on its own waits for the other brokers of its file
+RETRY_SECONDS = 1.0
+
+
+class Created(NamedTuple):
+    """What a start has done about the listed topics."""
+
+    names: list[str]  # of the new topics
+    differences: list[str]  # a sentence for each topic that exists with other numbers than the listed ones
+
+
+def create_topics(admin: Admin, topics: tuple[Topic, ...]) -> Created:
+    """Create the missing topics, and return when their partitions have leaders. Raises ClusterRefused."""
+    created = Created([], [])
+    doing = "the topics cannot be created"
+    try:
+        existing = {topic.name: topic.partitions for topic in admin.describe_cluster().topics}
+        for topic in topics:
+            doing = f"topic {topic.name} cannot be created"
+            if partitions := existing.get(topic.name):
+                created.differences.extend(_differences(topic, len(partitions), len(partitions[0].replicas)))
+                continue
+            with suppress(TopicExists):  # another node or a workload was faster
+                admin.create_topic(topic.name, topic.partitions or -1, topic.replication or -1, topic.configs)
+                created.names.append(topic.name)
+    except BarnabasError as error:
+        raise ClusterRefused(f"{doing}: {str(error).removesuffix('.')}.") from None
+    return created
+
+
+def _differences(topic: Topic, partitions: int, replication: int) -> Iterator[str]:
+    for key, listed, found in (
+        ("partitions", topic.partitions, partitions),
+        ("replication", topic.replication, replication),
+    ):
+        if listed not in (None, found):
+            yield f"topic {topic.name} exists with {key} = {found}, not {listed}: a start does not change it."
+
+
+def create_in_a_child(formatted: FormattedCluster) -> Created:
+    """Like `create_topics`, for a process that forks nodes, and so must never have the thread of a client."""
+    reading, writing = os.pipe()
+    child = os.fork()
+    if child == 0:
+        _be_child(formatted, writing)
+    os.close(writing)
+    with open(reading, "rb") as pipe:
+        answer = pipe.read()
+    os.waitpid(child, 0)
+    if not answer:
+        raise ClusterRefused("the process that creates the topics has ended early: start the cluster again.")
+    outcome: Created | str = msgspec.json.decode(answer, type=Created | str)
+    if isinstance(outcome, str):
+        raise ClusterRefused(outcome)
+    return outcome
+
+
+def _be_child(formatted: FormattedCluster, writing: int) -> NoReturn:
+    try:
+        with open(writing, "wb") as pipe, Admin(formatted.bootstrap) as admin:
+            try:
+                pipe.write(msgspec.json.encode(create_topics(admin, formatted.config.topics)))
+            except ClusterRefused as refusal:
+                pipe.write(msgspec.json.encode(str(refusal)))
+    finally:
+        os._exit(0)  # a fork must never return into its parent's code
+
+
+@contextmanager
+def creating_topics(formatted: FormattedCluster, say: Callable[[str], None]) -> Iterator[None]:
+    """Create the topics in a thread, beside a node that runs on its own. The other nodes may start much later, so the
+    thread tries again until the `with` statement ends. `say` gets a sentence for each topic and each new obstacle.
+    """
+    if not formatted.config.topics:
+        yield
+        return
+    ended = threading.Event()
+    with Admin(formatted.bootstrap) as admin:
+        thread = threading.Thread(target=_keep_trying, args=(formatted, admin, ended, say), name="topics", daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+    thread.join()
+
+
+def _keep_trying(formatted: FormattedCluster, admin: Admin, ended: threading.Event, say: Callable[[str], None]) -> None:
+    _await_brokers(admin, len(formatted.config.brokers), ended)
+    said = ""
+    while not ended.is_set():
+        try:
+            created = create_topics(admin, formatted.config.topics)
+        except ClusterRefused as refusal:
+            if str(refusal) != said and not ended.is_set():
+                say(said := str(refusal))
+            ended.wait(RETRY_SECONDS)
+        else:
+            for sentence in (*(f"created topic {name}" for name in created.names), *created.differences):
+                say(sentence)
+            return
+
+
+def _await_brokers(admin: Admin, count: int, ended: threading.Event) -> None:
+    """Wait until so many brokers serve, or until one has served for a while. Otherwise the first broker to start would
+    get all partitions.
+    """
+    deadline = float("inf")
+    while not ended.is_set() and time.monotonic() < deadline:
+        with suppress(BarnabasError):
+            serving = sum(not broker.fenced for broker in admin.describe_cluster().brokers)
+            if serving >= count:
+                return
+            if serving:
+                deadline = min(deadline, time.monotonic() + BROKERS_PATIENCE)
+        ended.wait(0.02)
