@@ -12,8 +12,8 @@ from .common.arguments import (
     add_json,
     admin_of,
     data_of,
-    positive,
     seconds,
+    whole,
 )
 from .common.configs import add_all, add_changes, given, show
 from .common.majority import broker_state, lost_since, warn_if_lost
@@ -54,7 +54,7 @@ def register(commands: Commands) -> None:
         "or in a container, format a node with `barnabas node CONFIG --id N --format --cluster-id ID`, and start it.",
     )
     add.add_argument("config", nargs="?", metavar="CONFIG", help="a cluster file with additional [[node]] tables")
-    add.add_argument("--id", type=positive, metavar="N", help="id of the new broker (default: the next free one)")
+    add.add_argument("--id", type=whole, metavar="N", help="id of the new broker (default: the next free one)")
     add.add_argument("--rack", metavar="RACK", help="rack of the new broker; replicas are spread over racks")
     add_data(add)
     add.set_defaults(run=run_add)
@@ -70,7 +70,7 @@ def register(commands: Commands) -> None:
         notes="You may interrupt this command: the controller continues. Afterwards remove the broker with "
         "`barnabas broker remove`.",
     )
-    decommission.add_argument("broker", type=positive, metavar="N", help="id of the broker")
+    decommission.add_argument("broker", type=whole, metavar="N", help="id of the broker")
     decommission.add_argument(
         "--cancel", action="store_true", help="keep the broker; replicas that have moved do not return"
     )
@@ -85,7 +85,7 @@ def register(commands: Commands) -> None:
         """,
         notes="If the broker runs from the data directory, this command stops it first. Its files are kept.",
     )
-    remove.add_argument("broker", type=positive, metavar="N", help="id of the broker")
+    remove.add_argument("broker", type=whole, metavar="N", help="id of the broker")
     remove.set_defaults(run=run_remove)
 
     configs = verbs.add_parser(
@@ -96,9 +96,7 @@ def register(commands: Commands) -> None:
             barnabas broker configs 2 --all
         """,
     )
-    configs.add_argument(
-        "broker", nargs="?", type=positive, metavar="N", help="id of the broker (default: all brokers)"
-    )
+    configs.add_argument("broker", nargs="?", type=whole, metavar="N", help="id of the broker (default: all brokers)")
     add_all(configs)
     add_json(configs)
     configs.set_defaults(run=run_configs)
@@ -112,7 +110,7 @@ def register(commands: Commands) -> None:
             barnabas broker alter --delete-config log.retention.ms
         """,
     )
-    alter.add_argument("broker", nargs="?", type=positive, metavar="N", help="id of the broker (default: all brokers)")
+    alter.add_argument("broker", nargs="?", type=whole, metavar="N", help="id of the broker (default: all brokers)")
     add_changes(alter)
     alter.set_defaults(run=run_alter)
 

@@ -4,7 +4,7 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, add_data, data_of, positive
+from .common.arguments import Commands, add_data, data_of, whole
 from .common.polling import pause
 from .common.time_arguments import moment
 
@@ -28,7 +28,7 @@ def register(commands: Commands) -> None:
     )
     events.add_argument("--follow", "-f", action="store_true", help="continue with new events, until Ctrl-C")
     events.add_argument("--json", action="store_true", help="print one JSON object per line")
-    events.add_argument("--node", type=positive, metavar="N", help="only events that this node wrote")
+    events.add_argument("--node", type=whole, metavar="N", help="only events that this node wrote")
     events.add_argument(
         "--since",
         type=moment,

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, add_cluster, add_json, bootstrap_of, data_of, positive
+from .common.arguments import Commands, add_cluster, add_json, bootstrap_of, data_of, whole
 from .common.partition_arguments import name, place
 from .common.polling import pause
 from .common.time_arguments import moment
@@ -39,7 +39,7 @@ def register(commands: Commands) -> None:
         help="only events since then: 30s, 10m, 2h or 1d ago, or 2026-03-01T12:00:00Z",
     )
     explain.add_argument("--partition", metavar="TOPIC:PARTITION", help="only events about this partition")
-    explain.add_argument("--node", type=positive, metavar="N", help="only events about this node")
+    explain.add_argument("--node", type=whole, metavar="N", help="only events about this node")
     add_json(explain)
     add_cluster(explain)
     explain.set_defaults(run=run_explain)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..cluster.config.shipped import CONFIGS
-from .common.arguments import Commands, WrongUsage, add_data, data_of, positive
+from .common.arguments import Commands, WrongUsage, add_data, data_of, whole
 
 if TYPE_CHECKING:
     from ..cluster.config.settings import NodeConfig
@@ -28,7 +28,7 @@ def register(commands: Commands) -> None:
             barnabas restart 2               start it again
         """,
     )
-    kill.add_argument("node", type=positive, metavar="NODE", help="id of the node")
+    kill.add_argument("node", type=whole, metavar="NODE", help="id of the node")
     kill.add_argument("--signal", type=named_signal, default=signal.SIGKILL, metavar="NAME", help="default: KILL")
     add_data(kill)
     kill.set_defaults(run=run_kill)
@@ -41,7 +41,7 @@ def register(commands: Commands) -> None:
         """,
         notes="The node keeps its port and its data. A running node hands over its partitions first.",
     )
-    restart.add_argument("node", type=positive, metavar="NODE", help="id of the node")
+    restart.add_argument("node", type=whole, metavar="NODE", help="id of the node")
     add_data(restart)
     restart.set_defaults(run=run_restart)
 
@@ -58,7 +58,7 @@ def register(commands: Commands) -> None:
         notes=f"A unit for systemd and a Containerfile are in this folder:\n  {CONFIGS / 'examples'}",
     )
     node.add_argument("config", metavar="CONFIG", help="the cluster file, the same on every machine")
-    node.add_argument("--id", type=positive, required=True, metavar="N", help="id of the node in the cluster file")
+    node.add_argument("--id", type=whole, required=True, metavar="N", help="id of the node in the cluster file")
     node.add_argument("--data", metavar="DIR", help="data directory (default: as in the cluster file)")
     node.add_argument("--format", action="store_true", help="create the node's data directory, and end")
     node.add_argument("--cluster-id", metavar="ID", help="with --format: the same id for all nodes; `new` creates one")

@@ -40,9 +40,10 @@ class Machines:
         self.shape = shape
         self.group_settings = GroupCoordinatorSettings()
         self.static_configs = {RETENTION_CHECK: "1000"}  # short, so that records expire within a run
-        self.brokers = [f"b{number}" for number in range(1, shape.brokers + 1)]
+        self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
         letter = "b" if shape.combined else "k"
-        self.controllers = {number: f"{letter}{number}" for number in range(1, shape.controllers + 1)}
+        voters = range(shape.first_id, shape.first_id + shape.controllers)
+        self.controllers = {number: f"{letter}{number}" for number in voters}
         self.names = sorted({*self.brokers, *self.controllers.values()})
         self.boots = dict.fromkeys(self.names, 1)  # how often each machine was powered on
         self.formats = dict.fromkeys(self.names, 1)  # how often each data directory was formatted

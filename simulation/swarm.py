@@ -32,6 +32,7 @@ class Shape(msgspec.Struct, frozen=True):
     # for this time, half of the partitions get no writes, then others; 0: all partitions always get writes
     rests_ms: int = 0
     quorum_fetch_timeout_ms: int = 1_500  # with a shorter one, the same faults lead to more elections
+    first_id: int = 1  # of the brokers, and of the controllers
 
 
 class Times(msgspec.Struct, frozen=True):

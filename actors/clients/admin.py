@@ -293,7 +293,7 @@ class AdminActor(Actor):
         endpoint = self.leadership.brokers.get(broker)
         if broker != -1 and endpoint is None:
             waited_ms = ctx.now - (pending.deadline - command.timeout_ms)
-            if self.leadership.answered and (broker < 1 or waited_ms >= UNKNOWN_MS):  # it may just have registered
+            if self.leadership.answered and (broker < 0 or waited_ms >= UNKNOWN_MS):  # it may just have registered
                 there_are = ", ".join(map(str, sorted(self.leadership.brokers)))
                 sentence = f"there is no broker {broker} in the cluster: there are {there_are}"
                 self._fail(request_id, Failure(Why.REFUSED, sentence), ctx)

@@ -164,13 +164,13 @@ def run_blow(arguments: argparse.Namespace) -> int:
 
 
 def _made(arguments: argparse.Namespace, nodes: list[int], seed: int) -> "NodeFault":
-    from ...cluster.faults.injector import NodeFault
+    from ...cluster.faults.injector import ALL_NODES, NodeFault
 
     partition: str = getattr(arguments, "partition", "")
     return NodeFault(
         arguments.verb,
         nodes[0],
-        nodes[1] if len(nodes) > 1 else 0,
+        nodes[1] if len(nodes) > 1 else ALL_NODES,
         getattr(arguments, "both", False),
         getattr(arguments, "deaf", False),
         delay_ms=getattr(arguments, "delay_ms", 0),

@@ -17,7 +17,7 @@ import msgspec
 from ...client import Admin
 from ...client.errors import BarnabasError
 from ...cluster.directory.layout import ClusterRefused
-from ...cluster.faults.injector import FaultInjector, NodeFault
+from ...cluster.faults.injector import ALL_NODES, FaultInjector, NodeFault
 from .plan import Planned
 from .scenario import EVERYBODY, TOPIC
 from .targets import FaultTarget, parse, resolve
@@ -103,7 +103,7 @@ class FaultRunner:
 
     def _find(self, target: str, chance: Random) -> int:
         if target in ("", EVERYBODY):
-            return 0
+            return ALL_NODES
         found = parse(target)
         assert isinstance(found, FaultTarget), "the scenario was checked when it was read"
         return resolve(found, self._injector, self._admin, chance)
@@ -113,7 +113,7 @@ class FaultRunner:
             [description] = self._admin.describe_topics([TOPIC], timeout=2.0)
         except BarnabasError:
             return []
-        led = [partition.index for partition in description.partitions if node in (0, partition.leader)]
+        led = [partition.index for partition in description.partitions if node in (ALL_NODES, partition.leader)]
         return [f"{TOPIC}-{index}" for index in led]
 
     def _undo(self, struck: InjectedFault) -> None:

@@ -62,7 +62,7 @@ def _add_filters(parser: Parser) -> None:
     parser.add_argument("--topic", metavar="TOPIC", help="only requests for this topic")
     parser.add_argument("--partition", type=whole, metavar="N", help="only requests for this partition of the topic")
     parser.add_argument("--group", metavar="GROUP", help="only requests for this group")
-    parser.add_argument("--node", type=positive, metavar="ID", help="only requests to this broker")
+    parser.add_argument("--node", type=whole, metavar="ID", help="only requests to this broker")
     add_data(parser)
 
 

@@ -45,7 +45,7 @@ class FaultTarget(NamedTuple):
 
 def parse(text: str) -> FaultTarget | str:
     """Return the target, or a sentence that says what is wrong."""
-    if text.isascii() and text.isdecimal() and int(text) > 0:
+    if text.isascii() and text.isdecimal():
         return FaultTarget("node", int(text))
     if text in ("controller", "broker", "producer", "consumer", "random"):
         return FaultTarget(text)

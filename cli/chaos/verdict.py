@@ -43,7 +43,7 @@ class FaultFigures(msgspec.Struct, frozen=True):
     """
 
     do: str
-    node: int
+    node: int  # 0: all nodes; the nodes of a scenario count from 1
     target: str
     at_s: float  # seconds after the start of the impact
     detected_ms: int | None
@@ -265,7 +265,7 @@ def _figures(struck: InjectedFault, evidence: Evidence) -> FaultFigures:
     noticed = next((event for event in evidence.events if event.ms >= struck.at_ms and _reaction(event, struck)), None)
     return FaultFigures(
         do=struck.blow.do,
-        node=struck.blow.node,
+        node=max(struck.blow.node, 0),
         target=struck.target,
         at_s=round((struck.at_us - evidence.impact_us[0]) / 1e6, 2),
         detected_ms=None if noticed is None else noticed.ms - struck.at_ms,

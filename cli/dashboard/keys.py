@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from . import VIEWS
 
+NO_NODE = -1
 BY_LETTER = {"p": "partitions", "b": "brokers", "g": "groups", "e": "events"}
 VERBS = {"k": "kill", "s": "stop", "c": "continue", "r": "restart"}
 
@@ -26,7 +27,7 @@ class ViewState(msgspec.Struct, frozen=True):
     typing: bool = False  # whether the user is typing the filter
     paused: bool = False  # whether the screen is frozen
     scroll: int = 0  # rows of the view that are scrolled out at the top
-    node: int = 0  # the chosen node; 0: none
+    node: int = NO_NODE  # the chosen node
     help: bool = False
     message: str = ""  # the result of the last key, for the last line
     over: bool = False  # whether the user wants to quit
@@ -87,10 +88,10 @@ def _act(state: ViewState, verb: str, nodes: list[int], *, local: bool) -> tuple
 def _choose(state: ViewState, key: str, nodes: list[int]) -> ViewState:
     if key == "n":
         later = [node for node in nodes if node > state.node]
-        return replace(state, node=later[0] if later else nodes[0] if nodes else 0)
+        return replace(state, node=later[0] if later else nodes[0] if nodes else NO_NODE)
     node = int(key)
-    if node == 0 or node == state.node:
-        return replace(state, node=0)
+    if node == state.node or (node == 0 and node not in nodes):
+        return replace(state, node=NO_NODE)
     if node not in nodes:
         return replace(state, message=f"There is no node {node}.")
     return replace(state, node=node)
@@ -107,7 +108,7 @@ def _look(state: ViewState, key: str, rows: int) -> ViewState:
         case "/":
             return replace(state, typing=True)
         case "escape":
-            return replace(state, filter="", node=0, scroll=0)
+            return replace(state, filter="", node=NO_NODE, scroll=0)
         case " ":
             return replace(state, paused=not state.paused)
         case "up":

@@ -98,11 +98,12 @@ def _topic_table(text: str) -> dict[str, object]:
 
 
 def with_kafka_ports(config: ClusterConfig, first: int) -> ClusterConfig:
-    """Let the broker of node N serve Kafka clients at port `first` + N - 1."""
+    """Let the broker of node N serve Kafka clients at port `first` + N - 1, or + N if there is a node 0."""
+    lowest = min(1, *(node.id for node in config.nodes))
     nodes = []
     for node in config.nodes:
         if node.is_broker:
-            port = first + node.id - 1
+            port = first + node.id - lowest
             if not 0 < port < 65536:
                 raise ConfigError(f"node {node.id} would get the port {port}, expected a port from 1 to 65535.")
             node = replace(node, kafka=Endpoint((node.kafka_endpoint or node.endpoint).host, port).plain)

@@ -43,6 +43,9 @@ def _identities(config: ClusterConfig) -> Iterator[Problem]:
             text = f"`id` in [[node]] is {node.id} as on line {{other}}, expected a different id for each node"
             yield Problem(path, text, ids[node.id])
         ids.setdefault(node.id, path)
+        if node.id == 0 and config.level == 1:
+            text = "`id` in [[node]] is 0, which release 0.2.0 cannot read; expected another id while `level` is 1"
+            yield Problem(path, text)
         for actor in node.actors:
             if node.actors.count(actor) > 1:
                 text = f'`actors` in [[node]] names "{actor}" twice, expected each actor once'

@@ -35,7 +35,7 @@ Text = Annotated[str, Meta(min_length=1, description="a string that is not empty
 Name = Annotated[
     str, Meta(pattern=r"^[A-Za-z0-9._-]{1,64}$", description="up to 64 letters, digits, dots, dashes and underscores")
 ]
-NodeId = Annotated[int, Meta(ge=1, le=2**31 - 1, description="a whole number from 1 to 2147483647")]
+NodeId = Annotated[int, Meta(ge=0, le=2**31 - 1, description="a whole number from 0 to 2147483647")]
 Count = Annotated[int, Meta(ge=1, le=32_767, description="a whole number from 1 to 32767")]
 Millis = Annotated[int, Meta(ge=1, le=2**31 - 1, description="a whole number of milliseconds from 1 to 2147483647")]
 LongMillis = Annotated[int, Meta(ge=1, description="a whole number of milliseconds, at least 1")]

@@ -28,7 +28,7 @@ STOP_PATIENCE = 15.0
 RUN = "run"
 CONTROL = f"{RUN}/control"  # what tests share with the nodes; each start of the whole cluster empties it
 STOPPING = "stopping"
-SUPERVISOR = 0  # used as a node id for the process that restarts nodes
+SUPERVISOR = LINKS - 1  # in place of a node id, which is never negative: the process that restarts nodes
 AGAIN = 0.1  # seconds between two SIGTERM to the same process
 
 _OTHERS = {SUPERVISOR: "supervisor.json", LINKS: "links.json"}

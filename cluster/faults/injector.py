@@ -50,6 +50,7 @@ Verb = Literal[
 VERBS: tuple[str, ...] = get_args(Verb)
 LINKS = ("isolate", "cut", "split", "bridge", "slow", "reset")
 INJECTED = ("fill-disk", "slow-disk", "fail-disk", "clock")
+ALL_NODES = -1  # in place of a node id
 KEPT_FILES = (EVENTS_FILE, OLD_EVENTS_FILE, LOG_FILE, *OLD_LOG_FILES)  # a wipe keeps them: they show what happened
 
 
@@ -57,8 +58,8 @@ class NodeFault(msgspec.Struct, frozen=True, omit_defaults=True):
     """One fault of a node, or of the links between nodes. Unused fields keep their defaults."""
 
     do: Verb
-    node: int = 0  # 0: all nodes at once (kill)
-    other: int = 0  # cut: the node that receives nothing from `node`; 0: all others
+    node: int = ALL_NODES  # all of them at once: kill, split
+    other: int = ALL_NODES  # cut: the node that receives nothing from `node`
     both: bool = False  # cut: `node` receives nothing from them either
     deaf: bool = False  # cut: only `node` receives nothing; the others still receive its messages
     groups: list[list[int]] = []  # split: the ids of the nodes in each group
@@ -99,7 +100,7 @@ class FaultInjector:
 
     def inject(self, fault: NodeFault) -> str:
         """Inject a fault, and return a sentence about what was done. The fault is in force on return."""
-        node = local_node(self.formatted, fault.node) if fault.node else None
+        node = None if fault.node == ALL_NODES else local_node(self.formatted, fault.node)
         if node is not None and node.is_client and fault.do in (*LINKS, *INJECTED):
             raise ClusterRefused(
                 f"node {node.id} is a {node.actors[0]}, and `{fault.do}` is a fault of brokers and controllers: kill, "
@@ -141,8 +142,11 @@ class FaultInjector:
                 self._links.heal(*(node for node in self.nodes if node != fault.node))
                 return f"the links of all but node {fault.node} were healed"
             case "isolate" | "cut" | "split" | "slow":
-                self._links.heal(*([fault.node] if fault.node else []))
-                return f"the links of {f'node {fault.node}' if fault.node else 'all nodes'} were healed"
+                if fault.node == ALL_NODES:
+                    self._links.heal()
+                    return "the links of all nodes were healed"
+                self._links.heal(fault.node)
+                return f"the links of node {fault.node} were healed"
             case "fill-disk" | "slow-disk" | "clock" | "fail-disk":
                 self._inject_nothing(fault.node)
                 return f"node {fault.node} no longer simulates faults"
@@ -187,13 +191,13 @@ class FaultInjector:
     def _dead(self, fault: NodeFault) -> list[int]:
         """Return the nodes of this fault that belong to this machine and are not running."""
         alive = self.alive()
-        nodes = [fault.node] if fault.node else self.nodes
+        nodes = self.nodes if fault.node == ALL_NODES else [fault.node]
         return [node for node in nodes if node not in alive and self.formatted.is_here(node)]
 
     # --- Processes ---
 
     def _strike_process(self, fault: NodeFault) -> str:
-        if fault.do == "kill" and not fault.node:
+        if fault.do == "kill" and fault.node == ALL_NODES:
             alive = self.alive()
             kill(alive.values())
             return f"{_names(list(alive))} were killed (kill -9)"
@@ -246,12 +250,12 @@ class FaultInjector:
                 links.isolate(fault.node)
                 return f"node {fault.node} was isolated from all other nodes"
             case "cut":
-                for other in [fault.other] if fault.other else others:
+                for other in others if fault.other == ALL_NODES else [fault.other]:
                     if not fault.deaf:
                         links.cut(fault.node, other)
                     if fault.deaf or fault.both:
                         links.cut(other, fault.node)
-                whom = f"node {fault.other}" if fault.other else "the other nodes"
+                whom = "the other nodes" if fault.other == ALL_NODES else f"node {fault.other}"
                 if fault.deaf:
                     return f"messages from {whom} no longer reach node {fault.node}"
                 if fault.both:

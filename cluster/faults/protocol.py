@@ -161,7 +161,7 @@ def _checked(formatted: FormattedCluster, api: Api | None, filters: Filters) -> 
         if value is None:
             continue
         if name == "node":
-            plain[name] = node = as_whole(name, value, 1, MAX_INT32)
+            plain[name] = node = as_whole(name, value, 0, MAX_INT32)
             known_node(formatted, node)
         elif name == "partition":
             plain[name] = as_whole(name, value, 0, MAX_INT32)

@@ -152,7 +152,7 @@ class ChangesWorkload(Workload):
 
     def __init__(self, run: Simulation, settings: Settings) -> None:
         super().__init__(run, settings)
-        self.brokers = list(range(1, run.swarm.shape.brokers + 1))
+        self.brokers = [int(name[1:]) for name in run.machines.brokers]
         self.outcomes: Counter[str] = Counter()  # the outcomes of requests
         self.parts: Counter[str] = Counter()  # the outcomes for single partitions
         self._number = 0

@@ -249,7 +249,7 @@ REFUSALS = {
     "no_node_at_all": ("[cluster]\n", "c.toml: there is no [[node]], expected at least one."),
     "a_node_without_an_id": (
         "[cluster]\n[[node]]\nrack = 'a'\n",
-        "c.toml, line 2: [[node]] has no `id`, expected a whole number from 1 to 2147483647.",
+        "c.toml, line 2: [[node]] has no `id`, expected a whole number from 0 to 2147483647.",
     ),
     # types and ranges
     "a_word_for_a_number": (
