@@ -129,7 +129,7 @@ BUGS = (
     ),
     Bug(
         "serve-half-loaded", 0, "KAFKA-5600", "a coordinator answers before it has read everything",
-        ("G6",), groups.a_coordinator_that_has_read_half, GroupStage,
+        ("G6",), groups.a_coordinator_that_has_read_half, GroupStage, rare=True,
     ),
     Bug(
         "reply-before-commit", 0, "Kafka before KIP-1041", "a commit is answered before it is committed",
