@@ -168,7 +168,7 @@ def _show(description: "TopicDescription") -> None:
     print(wrapped(configs, indent=2))
     for partition in description.partitions:
         for broker in partition.offline:
-            where = f"b{broker} cannot use its files of partition {partition.index}"
+            where = f"broker {broker} cannot use its files of partition {partition.index}"
             print(f"  {where}: its event ReplicaOffline says why; restart node {broker} to try again")
     table(
         ("PARTITION", "LEADER", "EPOCH", "REPLICAS", "IN SYNC", "ELIGIBLE"),

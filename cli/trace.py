@@ -40,7 +40,7 @@ def run_trace(arguments: argparse.Namespace) -> int:
         return 0
     print(
         f"record {way.topic}-{way.partition}, offset {way.offset}, {way.bytes} bytes, acks=all; in sync: "
-        + ", ".join(f"b{broker}" for broker in way.isr)
+        + ", ".join(map(str, way.isr))
     )
     for step in way.steps:
         certain = f"  (not before {step.after_ms:.2f} ms)" if step.at_ms - step.after_ms >= 0.005 else ""

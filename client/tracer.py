@@ -145,7 +145,7 @@ def _record_trace(topic: str, partition: int, size: int, seen: _TraceRecorder) -
     def since(moment: float) -> float:
         return round((moment - seen.sent_at) * 1000, 3)
 
-    leader = f"b{description.leader}"
+    leader = f"broker {description.leader}"
     sent = f"a producer sent it to {leader}, the leader in epoch {description.leader_epoch}"
     steps = [
         TraceStep(0.0, 0.0, "sent", 0, sent),
@@ -179,14 +179,14 @@ def _stages(broker: int, description: PartitionDescription) -> list[tuple[str, s
     """
     if broker == description.leader:
         return [
-            ("appended", "end", f"b{broker}, the leader, has appended it"),
-            ("durable", "durable", f"b{broker} has it on disk"),
-            ("committed", "hw", f"the high watermark at b{broker} has passed it: it is committed"),
+            ("appended", "end", f"broker {broker}, the leader, has appended it"),
+            ("durable", "durable", f"broker {broker} has it on disk"),
+            ("committed", "hw", f"the high watermark at broker {broker} has passed it: it is committed"),
         ]
     return [
-        ("appended", "end", f"b{broker} has fetched it from the leader and appended it"),
-        ("durable", "durable", f"b{broker} has it on disk"),
-        ("known", "hw", f"b{broker} knows that it is committed"),
+        ("appended", "end", f"broker {broker} has fetched it from the leader and appended it"),
+        ("durable", "durable", f"broker {broker} has it on disk"),
+        ("known", "hw", f"broker {broker} knows that it is committed"),
     ]
 
 

@@ -1,9 +1,9 @@
 """Summarizes events: the same change of many partitions becomes one sentence.
 
 When a broker crashes, each of its partitions gets a new leader and a smaller ISR, and each of these changes is an
-event. A reader needs only one sentence: "b3 leads 41 partitions after b2". So events of one kind are grouped if they
-describe the same change, have the same cause, and happen within a second. Other events may stand between them. Every
-other event gets a sentence of its own. A summary keeps all its events, so nothing is lost.
+event. A reader needs only one sentence: "broker 3 leads 41 partitions after broker 2". So events of one kind are
+grouped if they describe the same change, have the same cause, and happen within a second. Other events may stand
+between them. Every other event gets a sentence of its own. A summary keeps all its events, so nothing is lost.
 """
 
 from __future__ import annotations
@@ -89,12 +89,12 @@ def _passage(group: list[RecordedEvent]) -> EventSummary:
     fields = first.fields
     match first.event:
         case "PartitionLeaderChanged" if fields.get("leader") == -1:
-            sentence = f"{many} have no leader: b{fields.get('before')} led them, and no eligible replicas are up"
+            sentence = f"{many} have no leader: broker {fields.get('before')} led them, and no eligible replicas are up"
         case "PartitionLeaderChanged":
             before = fields.get("before")
-            sentence = f"b{fields.get('leader')} leads {many}{'' if before == -1 else f' after b{before}'}"
+            sentence = f"broker {fields.get('leader')} leads {many}{'' if before == -1 else f' after broker {before}'}"
         case "BecameLeader":
-            sentence = f"b{fields.get('broker')} leads {many}"
+            sentence = f"broker {fields.get('broker')} leads {many}"
         case _:
             left, joined = _moves(first)
             moves = [f"{_brokers(joined)} joined the ISR"] if joined else []
@@ -153,7 +153,7 @@ def _by_number(partition: str) -> tuple[str, int]:
 
 def _cause(event: RecordedEvent) -> str:
     """Return the cause without the name of the leader, because partitions have different leaders."""
-    return re.sub(r"^leader b\d+ proposed it$", "the leader proposed it", event.cause)
+    return re.sub(r"^(leader b\d+|broker \d+, the leader,) proposed it$", "the leader proposed it", event.cause)
 
 
 def _moves(event: RecordedEvent) -> tuple[list[int], list[int]]:
@@ -167,7 +167,7 @@ def _ids(value: object) -> list[int]:
 
 
 def _brokers(brokers: Sequence[int]) -> str:
-    return " and ".join(f"b{broker}" for broker in brokers)
+    return " and ".join(f"broker {broker}" for broker in brokers)
 
 
 def names(partitions: Sequence[str]) -> str:

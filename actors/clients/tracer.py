@@ -200,7 +200,7 @@ class TracerActor(Actor):
             self._measures[answer.broker] = measure
         if answer.broker == self._description.leader and measure is not None and not self._sent:
             if not measure.leading:
-                self._fail(Why.REFUSED, f"b{answer.broker} is no longer the leader: try again", ctx)
+                self._fail(Why.REFUSED, f"broker {answer.broker} is no longer the leader: try again", ctx)
                 return
             self._send(measure.hw, ctx)
         self._finish_if_seen(ctx)
@@ -280,7 +280,7 @@ class TracerActor(Actor):
         if self._description is None:
             return "no broker described this partition in time: is the cluster up?"
         if not self._sent:
-            return f"b{self._description.leader}, the leader, does not answer: try again after the next election"
+            return f"broker {self._description.leader}, the leader, does not answer: try again after the next election"
         if self._offset < 0:
             return "the record was not acknowledged in time: it may still be written"
         return "not every in-sync replica reported the record in time"

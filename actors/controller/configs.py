@@ -68,10 +68,10 @@ def alter_configs(image: MetadataImage, request: AlterConfigs) -> AdminResult:
         after = _altered(before, request, broker_configs.DEFINITIONS)
         only_for_all = sorted(FOR_ALL & set(after)) if broker != ALL_BROKERS else []
         if only_for_all:
-            reason = f"{only_for_all[0]} applies to all brokers: set it for all of them, not for b{broker}."
+            reason = f"{only_for_all[0]} applies to all brokers: set it for all of them, not for broker {broker}."
             raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, reason)
         record = BrokersConfigured(broker, after)
-        of = "all brokers" if broker == ALL_BROKERS else f"b{broker}"
+        of = "all brokers" if broker == ALL_BROKERS else f"broker {broker}"
     records = [] if after == before else [record, *_after_lower_min_insync(image, record)]
     return AdminResult(records, f"a client altered the configs of {of}", topic_id, tried=request.validate_only)
 

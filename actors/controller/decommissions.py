@@ -40,7 +40,7 @@ def drain(image: MetadataImage, request: DrainBroker) -> AdminResult:
     if request.cancel:
         if not state.draining:
             raise AdminRequestRefused(
-                ErrorCode.INVALID_REQUEST, f"b{state.id} is not being decommissioned: nothing to cancel."
+                ErrorCode.INVALID_REQUEST, f"Broker {state.id} is not being decommissioned: nothing to cancel."
             )
         return AdminResult([BrokerDraining(state.id, False)], "a client cancelled its decommissioning")
     if state.draining:
@@ -54,8 +54,9 @@ def drain(image: MetadataImage, request: DrainBroker) -> AdminResult:
                 "no other broker is" if not left else f"only {_broker_names(left)} {'is' if len(left) == 1 else 'are'}"
             )
             reason = (
-                f"b{state.id} cannot be decommissioned: {image.name(partition)} has {wanted} replicas, and {others} up "
-                "and not being decommissioned: add a broker first, or reassign the topic to fewer replicas."
+                f"Broker {state.id} cannot be decommissioned: {image.name(partition)} has {wanted} replicas, "
+                f"and {others} up and not being decommissioned: "
+                "add a broker first, or reassign the topic to fewer replicas."
             )
             raise AdminRequestRefused(ErrorCode.POLICY_VIOLATION, reason)
     return AdminResult([BrokerDraining(state.id, True)], "a client asked for it")
@@ -68,11 +69,11 @@ def remove(image: MetadataImage, request: RemoveBroker) -> AdminResult:
     if keeps:
         first = image.name(min(placed.partition for placed in keeps))
         more = f" and {len(keeps) - 1} more" if len(keeps) > 1 else ""
-        reason = f"b{state.id} still has replicas of {first}{more}: decommission it first."
+        reason = f"Broker {state.id} still has replicas of {first}{more}: decommission it first."
         raise AdminRequestRefused(ErrorCode.INVALID_REQUEST, reason)
     if not state.fenced:
         raise AdminRequestRefused(
-            ErrorCode.INVALID_REQUEST, f"b{state.id} is running: stop it first, or it will register again."
+            ErrorCode.INVALID_REQUEST, f"Broker {state.id} is running: stop it first, or it will register again."
         )
     return AdminResult([BrokerRemoved(state.id, state.epoch)], "a client removed it")
 
@@ -118,7 +119,7 @@ def _registered(image: MetadataImage, broker: int) -> BrokerState:
     state = image.brokers.get(broker)
     if state is None:
         raise AdminRequestRefused(
-            ErrorCode.BROKER_ID_NOT_REGISTERED, f"b{broker} is not registered: there are {_all(image)}."
+            ErrorCode.BROKER_ID_NOT_REGISTERED, f"Broker {broker} is not registered: there are {_all(image)}."
         )
     return state
 
@@ -128,8 +129,8 @@ def _remaining_brokers(image: MetadataImage) -> list[int]:
 
 
 def _broker_names(brokers: list[int]) -> str:
-    return " and ".join(f"b{broker}" for broker in brokers)
+    return " and ".join(f"broker {broker}" for broker in brokers)
 
 
 def _all(image: MetadataImage) -> str:
-    return ", ".join(f"b{broker}" for broker in sorted(image.brokers)) or "none"
+    return ", ".join(map(str, sorted(image.brokers))) or "none"

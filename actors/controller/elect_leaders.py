@@ -54,12 +54,12 @@ def preferred(image: MetadataImage, state: PartitionState) -> PartitionChanged:
     first, name = state.replicas[0], image.name(state.partition)
     if state.leader == first:
         raise AdminRequestRefused(
-            ErrorCode.ELECTION_NOT_NEEDED, f"b{first}, the preferred leader, leads {name} already."
+            ErrorCode.ELECTION_NOT_NEEDED, f"Broker {first}, the preferred leader, leads {name} already."
         )
     if first not in state.isr or not image.may_lead(first):
         why = "is not in sync" if image.may_lead(first) else "is not up"
         raise AdminRequestRefused(
-            ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, f"b{first}, the preferred leader of {name}, {why}."
+            ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, f"Broker {first}, the preferred leader of {name}, {why}."
         )
     return _led_by(state, first)
 
@@ -90,13 +90,13 @@ def _unclean(image: MetadataImage, state: PartitionState, request: ElectLeaders)
     name = image.name(state.partition)
     if state.leader != -1:
         raise AdminRequestRefused(
-            ErrorCode.ELECTION_NOT_NEEDED, f"b{state.leader} leads {name}: an unclean election is not needed."
+            ErrorCode.ELECTION_NOT_NEEDED, f"Broker {state.leader} leads {name}: an unclean election is not needed."
         )
     up = unclean_candidates(image, state)
     wanted = [leader for topic, index, leader in request.leaders if (topic, index) == _topic_and_index(image, state)]
     if wanted and wanted[0] not in up:
         raise AdminRequestRefused(
-            ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, f"b{wanted[0]} is not a replica of {name} that is up."
+            ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, f"Broker {wanted[0]} is not a replica of {name} that is up."
         )
     if not up:
         raise AdminRequestRefused(

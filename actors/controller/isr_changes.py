@@ -43,7 +43,7 @@ def alter(image: MetadataImage, message: AlterPartition) -> ControllerResult:
         results = [_result(image, partition, verdict) for partition, verdict in verdicts.items()]
         return PartitionsAltered(message.id, ErrorCode.NONE, results, leader=image.controller)
 
-    return ControllerResult(records, f"leader b{message.broker} proposed it", reply)
+    return ControllerResult(records, f"broker {message.broker}, the leader, proposed it", reply)
 
 
 def broker_error(image: MetadataImage, broker: int, epoch: int) -> ErrorCode:

@@ -25,6 +25,6 @@ def reserve(image: MetadataImage, message: ReserveProducerIds) -> ControllerResu
     first = image.next_producer_id
     return ControllerResult(
         [ProducerIdsTaken(message.broker, first + BLOCK)],
-        f"b{message.broker} asked for producer ids",
+        f"broker {message.broker} asked for producer ids",
         lambda: ProducerIdsReserved(message.id, ErrorCode.NONE, first, BLOCK, leader=image.controller),
     )

@@ -99,14 +99,14 @@ def check_replicas(image: MetadataImage, replicas: Sequence[int], before: Sequen
     for broker in replicas:
         if replicas.count(broker) > 1:
             raise AdminRequestRefused(
-                ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"b{broker} is named twice in {list(replicas)}."
+                ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"Broker {broker} is named twice in {list(replicas)}."
             )
         if broker in image.brokers and image.brokers[broker].draining and broker not in before:
-            reason = f"b{broker} is being decommissioned: it gets no new replicas."
+            reason = f"Broker {broker} is being decommissioned: it gets no new replicas."
             raise AdminRequestRefused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, reason)
         if broker not in image.brokers:
-            there_are = ", ".join(f"b{known}" for known in sorted(image.brokers)) or "none"
-            reason = f"b{broker} is not registered: there are {there_are}."
+            there_are = ", ".join(map(str, sorted(image.brokers))) or "none"
+            reason = f"Broker {broker} is not registered: there are {there_are}."
             raise AdminRequestRefused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, reason)
 
 

@@ -87,30 +87,32 @@ class Registrations:
         known = self._image.brokers.get(message.broker)
         removed = self._image.removed.get(message.broker)
         if message.cluster_id != self._cluster_id:
-            reason = f"This is cluster {self._cluster_id}, b{message.broker} belongs to {message.cluster_id}."
+            reason = f"This is cluster {self._cluster_id}, broker {message.broker} belongs to {message.cluster_id}."
             return self._refused(message, ErrorCode.INCONSISTENT_CLUSTER_ID, reason)
         if highest_level < self._image.level:
-            reason = f"The cluster has level {self._image.level}, b{message.broker} knows {highest_level}: upgrade it."
+            reason = (
+                f"The cluster has level {self._image.level}, broker {message.broker} knows {highest_level}: upgrade it."
+            )
             return self._refused(message, ErrorCode.UNSUPPORTED_VERSION, reason)
         if known is not None and known.incarnation == message.incarnation:
             return ControllerResult([], reply=lambda: self._registered(message))
         if known is not None and message.incarnation in known.retired:
-            reason = f"A later start of b{message.broker} has registered already."
+            reason = f"A later start of broker {message.broker} has registered already."
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
         if removed is not None and message.incarnation in (*removed.retired, removed.incarnation):
-            reason = f"b{message.broker} was removed from the cluster: start it again to let it register again."
+            reason = f"Broker {message.broker} was removed from the cluster: start it again to let it register again."
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
         directory_id = message.directory_id.removesuffix("?") if message.nameless else message.directory_id
         same_directory = known is not None and known.directory_id == directory_id
         if known is not None and not same_directory and self._sessions.alive(known.id, known.incarnation, ctx.now):
             reason = (
-                f"b{message.broker} is running at {known.endpoint} with another data directory "
+                f"Broker {message.broker} is running at {known.endpoint} with another data directory "
                 f"({known.directory_id}, not {message.directory_id}); its session has not ended."
             )
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
         older = same_directory and known is not None and message.life < known.life
         if older and known is not None and self._sessions.alive(known.id, known.incarnation, ctx.now):
-            reason = f"A later start of b{message.broker} has registered already."
+            reason = f"A later start of broker {message.broker} has registered already."
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
         restart = Restart(
             same_directory=same_directory and not older,
@@ -139,7 +141,7 @@ class Registrations:
         how = "after a clean stop" if restart.clean else ("again" if same_directory else "with a new data directory")
         if older:
             how = "with an older copy of its data directory"
-        cause = f"b{message.broker} started {how}"
+        cause = f"broker {message.broker} started {how}"
         return ControllerResult([record, *registration_changes(self._image, message.broker, restart)], cause, reply)
 
     def _logs_without_topic_id(self, message: Register) -> dict[Partition, RecoveredReplica]:
@@ -206,7 +208,7 @@ class Registrations:
             return ControllerResult([])
         records: list[MetadataRecord] = [BrokerUnfenced(beat.broker, state.epoch)]
         records += unfence_changes(self._image, beat.broker)
-        return ControllerResult(records, f"b{beat.broker} sends heartbeats and has caught up with the metadata")
+        return ControllerResult(records, f"broker {beat.broker} sends heartbeats and has caught up with the metadata")
 
     def damaged(self, report: ReportDamage) -> ControllerResult:
         """A running broker has found a damaged log: it leaves the ISR and ELR of this partition, and copies the log
@@ -215,7 +217,9 @@ class Registrations:
         if broker_error(self._image, report.broker, report.broker_epoch) is not ErrorCode.NONE:
             return ControllerResult([])
         change = damage_change(self._image, report.broker, Partition(*report.partition), report.leader_epoch)
-        return ControllerResult([] if change is None else [change], f"b{report.broker} found damaged data in its log")
+        return ControllerResult(
+            [] if change is None else [change], f"broker {report.broker} found damaged data in its log"
+        )
 
     def alter_replica_state(self, message: AlterReplicaState) -> ControllerResult:
         """A running broker cannot use its files of one partition, or can use them again."""
@@ -224,7 +228,7 @@ class Registrations:
         partition = Partition(*message.partition)
         change = replica_state_change(self._image, message.broker, partition, offline=message.offline)
         how = f"is offline: {message.cause}" if message.offline else "can be used again"
-        return ControllerResult([] if change is None else [change], f"the replica of b{message.broker} {how}")
+        return ControllerResult([] if change is None else [change], f"the replica of broker {message.broker} {how}")
 
     # --- Stopping
 
@@ -234,7 +238,7 @@ class Registrations:
             return ControllerResult([])
         records: list[MetadataRecord] = [] if state.stopping else [BrokerStopping(beat.broker, state.epoch)]
         records += stop_changes(self._image, beat.broker)
-        return ControllerResult(records, f"b{beat.broker} asked for a controlled shutdown")
+        return ControllerResult(records, f"broker {beat.broker} asked for a controlled shutdown")
 
     def _idle(self, broker: int) -> bool:
         """Whether a stopping broker has nothing left to hand over. This is always true for a fenced broker."""
@@ -271,7 +275,7 @@ class Registrations:
         brokers = self._sessions.expired(self._image, now)
         deaf = bool(brokers) and all(self.reachability.is_cut_off(broker) for broker in brokers)
         silent = f"sent no heartbeat for {self._sessions.session_ms + self._sessions.slack_ms} ms"
-        named = " and ".join(f"b{broker}" for broker in brokers)
+        named = " and ".join(f"broker {broker}" for broker in brokers)
         return self._fence(brokers, f"{named} {'received no answer to heartbeats' if deaf else silent}")
 
     def peer_gone(self, gone: PeerGone, now: Millis) -> WriteRequest | None:
@@ -294,7 +298,7 @@ class Registrations:
         if state is None or state.fenced or not self._trusts_disconnect(gone, broker, now):
             return ControllerResult([])
         self._fenced_on_disconnect[broker] = _FencedOnDisconnect(state.incarnation, now)
-        return self._fence([broker], f"b{broker}'s process has ended (connection refused)")
+        return self._fence([broker], f"broker {broker}'s process has ended (connection refused)")
 
     def _fence(self, brokers: Sequence[int], cause: str) -> ControllerResult:
         records: list[MetadataRecord] = [

@@ -115,7 +115,9 @@ def create_internal(
 
     error = broker_error(image, message.broker, message.broker_epoch)
     if error is not ErrorCode.NONE:
-        return answer(error, reason=f"b{message.broker} is not registered in broker epoch {message.broker_epoch}.")
+        return answer(
+            error, reason=f"Broker {message.broker} is not registered in broker epoch {message.broker_epoch}."
+        )
     wanted = internal_topic(message.name)
     if wanted is None:
         return answer(ErrorCode.INVALID_TOPIC_EXCEPTION, reason=f"{message.name!r} is not an internal topic.")
@@ -134,7 +136,7 @@ def create_internal(
     def reply() -> Message:
         return InternalTopicCreated(message.id, ErrorCode.NONE, topic_id, image.controller)
 
-    return ControllerResult(records, f"a client asked b{message.broker} for a group coordinator", reply)
+    return ControllerResult(records, f"a client asked broker {message.broker} for a group coordinator", reply)
 
 
 def name_problem(name: str) -> str | None:

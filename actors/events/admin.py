@@ -31,7 +31,8 @@ class ConfigsAltered(Event, frozen=True):
             f"{name} was {'reset to its default' if value is None else f'set to {value}'}"
             for name, value in self.changes.items()
         ]
-        return f"{self.of}: {', '.join(told) or 'no config changed'}"
+        whose = f"broker {self.of[1:]}" if self.of[1:].isdecimal() else self.of
+        return f"{whose}: {', '.join(told) or 'no config changed'}"
 
 
 class PartitionMoving(Event, frozen=True):
@@ -87,8 +88,8 @@ class UncleanElection(Event, frozen=True):
 
     def sentence(self) -> str:
         return (
-            f"b{self.leader} leads {self.partition} in leader epoch {self.leader_epoch} by an unclean election: "
-            f"records that b{self.leader} does not have are lost"
+            f"broker {self.leader} leads {self.partition} in leader epoch {self.leader_epoch} by an unclean election: "
+            f"records that broker {self.leader} does not have are lost"
         )
 
 
@@ -98,7 +99,7 @@ class BrokerDrainingEvent(Event, frozen=True):
     broker: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} is being decommissioned: its replicas move to other brokers"
+        return f"broker {self.broker} is being decommissioned: its replicas move to other brokers"
 
 
 class BrokerStaysEvent(Event, frozen=True):
@@ -107,7 +108,7 @@ class BrokerStaysEvent(Event, frozen=True):
     broker: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} is no longer being decommissioned"
+        return f"broker {self.broker} is no longer being decommissioned"
 
 
 class BrokerRemovedEvent(Event, frozen=True):
@@ -116,7 +117,7 @@ class BrokerRemovedEvent(Event, frozen=True):
     broker: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} was removed from the cluster"
+        return f"broker {self.broker} was removed from the cluster"
 
 
 class LevelRaisedEvent(Event, frozen=True):

@@ -15,7 +15,7 @@ class BecameLeader(Event, frozen=True):
     hw: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} leads {self.partition} in epoch {self.epoch} from offset {self.end}"
+        return f"broker {self.broker} leads {self.partition} in epoch {self.epoch} from offset {self.end}"
 
 
 class Truncated(Event, frozen=True):
@@ -27,7 +27,7 @@ class Truncated(Event, frozen=True):
 
     def sentence(self) -> str:
         removed = "the last record" if self.records == 1 else f"the last {self.records} records"
-        return f"b{self.broker} removed {removed} of {self.partition}"
+        return f"broker {self.broker} removed {removed} of {self.partition}"
 
 
 class BadRecords(Event, frozen=True):
@@ -38,7 +38,7 @@ class BadRecords(Event, frozen=True):
     leader: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} refused records of {self.partition} from b{self.leader}"
+        return f"broker {self.broker} refused records of {self.partition} from broker {self.leader}"
 
 
 class LogStartMoved(Event, frozen=True):
@@ -50,7 +50,7 @@ class LogStartMoved(Event, frozen=True):
     before: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} deleted the records of {self.partition} below offset {self.start}"
+        return f"broker {self.broker} deleted the records of {self.partition} below offset {self.start}"
 
 
 class ExpiryPaused(Event, frozen=True):
@@ -63,7 +63,7 @@ class ExpiryPaused(Event, frozen=True):
     pause_ms: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} lets no records expire by age for {self.pause_ms} ms"
+        return f"broker {self.broker} lets no records expire by age for {self.pause_ms} ms"
 
 
 class LogBegunAnew(Event, frozen=True):
@@ -74,7 +74,7 @@ class LogBegunAnew(Event, frozen=True):
     start: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} deleted its copy of {self.partition} and copies it again from offset {self.start}"
+        return f"broker {self.broker} deleted its copy of {self.partition} and copies it again from offset {self.start}"
 
 
 class LogCompacted(Event, frozen=True):
@@ -90,7 +90,7 @@ class LogCompacted(Event, frozen=True):
 
     def sentence(self) -> str:
         left = f"{self.records_after} of {self.records_before} records remain"
-        return f"b{self.broker} compacted {self.partition} up to offset {self.offset}: {left}"
+        return f"broker {self.broker} compacted {self.partition} up to offset {self.offset}: {left}"
 
 
 class CompactionFailed(Event, frozen=True):
@@ -100,7 +100,7 @@ class CompactionFailed(Event, frozen=True):
     partition: str
 
     def sentence(self) -> str:
-        return f"b{self.broker} could not compact {self.partition}"
+        return f"broker {self.broker} could not compact {self.partition}"
 
 
 class LogDamaged(Event, frozen=True):
@@ -110,7 +110,7 @@ class LogDamaged(Event, frozen=True):
     partition: str
 
     def sentence(self) -> str:
-        return f"b{self.broker} found damaged data in its log of {self.partition}"
+        return f"broker {self.broker} found damaged data in its log of {self.partition}"
 
 
 class ReplicaOffline(Event, frozen=True):
@@ -121,7 +121,7 @@ class ReplicaOffline(Event, frozen=True):
     traceback: str = ""  # of a bug: please report it
 
     def sentence(self) -> str:
-        return f"b{self.broker} took its replica of {self.partition} offline"
+        return f"broker {self.broker} took its replica of {self.partition} offline"
 
 
 class ReplicaOnline(Event, frozen=True):
@@ -131,7 +131,7 @@ class ReplicaOnline(Event, frozen=True):
     partition: str
 
     def sentence(self) -> str:
-        return f"b{self.broker} opened its replica of {self.partition} again"
+        return f"broker {self.broker} opened its replica of {self.partition} again"
 
 
 class DiskFilled(Event, frozen=True):
@@ -140,7 +140,7 @@ class DiskFilled(Event, frozen=True):
     broker: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} refuses writes"
+        return f"broker {self.broker} refuses writes"
 
 
 class DiskHasRoom(Event, frozen=True):
@@ -149,7 +149,7 @@ class DiskHasRoom(Event, frozen=True):
     broker: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} accepts writes again"
+        return f"broker {self.broker} accepts writes again"
 
 
 class MajorityLost(Event, frozen=True):
@@ -161,7 +161,7 @@ class MajorityLost(Event, frozen=True):
     since: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} reaches no majority of the controllers"
+        return f"broker {self.broker} reaches no majority of the controllers"
 
 
 class MajorityRestored(Event, frozen=True):
@@ -170,7 +170,7 @@ class MajorityRestored(Event, frozen=True):
     broker: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} reaches a majority of the controllers again"
+        return f"broker {self.broker} reaches a majority of the controllers again"
 
 
 class DirectoryNotRemoved(Event, frozen=True):
@@ -190,4 +190,4 @@ class LogQuarantined(Event, frozen=True):
     directory: str
 
     def sentence(self) -> str:
-        return f"b{self.broker} renamed its damaged log of {self.partition} to {self.directory}"
+        return f"broker {self.broker} renamed its damaged log of {self.partition} to {self.directory}"

@@ -65,7 +65,7 @@ class BrokerRegisteredEvent(Event, frozen=True):
     endpoint: str
 
     def sentence(self) -> str:
-        return f"b{self.broker} registered from {self.endpoint}, broker epoch {self.broker_epoch}"
+        return f"broker {self.broker} registered from {self.endpoint}, broker epoch {self.broker_epoch}"
 
 
 class BrokerFencedEvent(Event, frozen=True):
@@ -75,7 +75,7 @@ class BrokerFencedEvent(Event, frozen=True):
     broker_epoch: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} was fenced"
+        return f"broker {self.broker} was fenced"
 
 
 class BrokerUnfencedEvent(Event, frozen=True):
@@ -85,7 +85,7 @@ class BrokerUnfencedEvent(Event, frozen=True):
     broker_epoch: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} was unfenced"
+        return f"broker {self.broker} was unfenced"
 
 
 class BrokerStoppingEvent(Event, frozen=True):
@@ -95,7 +95,7 @@ class BrokerStoppingEvent(Event, frozen=True):
     broker_epoch: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} started its controlled shutdown"
+        return f"broker {self.broker} started its controlled shutdown"
 
 
 class PartitionLeaderChanged(Event, frozen=True):
@@ -108,9 +108,9 @@ class PartitionLeaderChanged(Event, frozen=True):
 
     def sentence(self) -> str:
         if self.leader == -1:
-            return f"{self.partition} has no leader: b{self.before} led it, and no eligible replica is up"
-        came = "" if self.before == -1 else f" after b{self.before}"
-        return f"b{self.leader} leads {self.partition}{came} in leader epoch {self.leader_epoch}"
+            return f"{self.partition} has no leader: broker {self.before} led it, and no eligible replica is up"
+        came = "" if self.before == -1 else f" after broker {self.before}"
+        return f"broker {self.leader} leads {self.partition}{came} in leader epoch {self.leader_epoch}"
 
 
 class IsrChanged(Event, frozen=True):
@@ -128,7 +128,7 @@ class IsrChanged(Event, frozen=True):
             ("left", [broker for broker in self.before if broker not in self.isr]),
         ):
             if brokers:
-                moves.append(f"{' and '.join(f'b{broker}' for broker in brokers)} {verb} the ISR")
+                moves.append(f"{' and '.join(f'broker {broker}' for broker in brokers)} {verb} the ISR")
         told = ", ".join(moves) or "the ISR did not change"
         eligible = f", eligible to lead: {self.elr}" if self.elr else ""
         return f"{self.partition}: {told}, now {self.isr}{eligible}"
@@ -164,7 +164,7 @@ class ProducerIdsReservedEvent(Event, frozen=True):
     end: int
 
     def sentence(self) -> str:
-        return f"b{self.broker} was given producer ids up to {self.end}"
+        return f"broker {self.broker} was given producer ids up to {self.end}"
 
 
 class DefaultsFixed(Event, frozen=True):

@@ -209,7 +209,7 @@ class MetadataImage:
                 self.defaults = record
                 self.topic_defaults = self.topic_defaults_with()
             case BrokerDraining(broker=broker, draining=draining):
-                self._expect(broker in self.brokers, f"b{broker} is unknown")
+                self._expect(broker in self.brokers, f"broker {broker} is unknown")
                 self.brokers[broker] = replace(self.brokers[broker], draining=draining)
             case BrokerRemoved(broker=broker, broker_epoch=epoch):
                 self.removed[broker] = replace(self._broker_in_epoch(broker, epoch), draining=False)
@@ -219,7 +219,7 @@ class MetadataImage:
                 self._expect(topic_id in self.topics, f"topic {topic_id} does not exist")
                 self.topics[topic_id] = replace(self.topics[topic_id], configs=dict(configs))
             case BrokersConfigured(broker=broker, configs=configs):
-                self._expect(broker == ALL_BROKERS or broker in self.brokers, f"b{broker} is unknown")
+                self._expect(broker == ALL_BROKERS or broker in self.brokers, f"broker {broker} is unknown")
                 self.broker_configs[broker] = dict(configs)
                 self.topic_defaults = self.topic_defaults_with()
             case _:
@@ -240,7 +240,7 @@ class MetadataImage:
         retired: tuple[Incarnation, ...] = ()
         if earlier is not None:
             retired = (*earlier.retired, earlier.incarnation)[-RETIRED:]
-            self._expect(record.incarnation not in retired, f"b{record.broker} was {record.incarnation} before")
+            self._expect(record.incarnation not in retired, f"broker {record.broker} was {record.incarnation} before")
         self.brokers[record.broker] = BrokerState(
             id=record.broker,
             incarnation=record.incarnation,
@@ -285,7 +285,7 @@ class MetadataImage:
         # An administrator's choice for a partition without a leader; the new leader is the only in-sync replica.
         if record.unclean:
             alone = before.leader == -1 and record.leader != -1 and record.isr == [record.leader]
-            self._expect(alone, f"an unclean election of {self.name(partition)} while b{before.leader} leads")
+            self._expect(alone, f"an unclean election of {self.name(partition)} while broker {before.leader} leads")
         self._expect(
             record.partition_epoch == before.partition_epoch + 1,
             f"{self.name(partition)} goes from partition epoch {before.partition_epoch} to {record.partition_epoch}",
@@ -330,7 +330,7 @@ class MetadataImage:
         state = self.brokers.get(broker)
         if state is None or state.epoch != epoch:
             known = "unknown" if state is None else f"in epoch {state.epoch}"
-            raise ImpossibleRecord(f"at offset {self.end}: b{broker} is {known}, the record says epoch {epoch}")
+            raise ImpossibleRecord(f"at offset {self.end}: broker {broker} is {known}, the record says epoch {epoch}")
         return state
 
     def _expect(self, true: bool, sentence: str) -> None:

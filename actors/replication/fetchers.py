@@ -186,7 +186,7 @@ class Fetchers:
 
     def _tell_truncation(self, replica: Replica, following: FollowerRole, ctx: Context) -> None:
         if following.truncated > 0:
-            cause = f"its log differed from that of b{replica.leader}, the leader in epoch {following.epoch}"
+            cause = f"its log differed from that of broker {replica.leader}, the leader in epoch {following.epoch}"
             name = self._metadata.image.name(replica.partition)
             ctx.emit(events.Truncated(broker=self._me, partition=name, records=following.truncated, cause=cause))
 

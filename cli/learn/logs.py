@@ -149,7 +149,8 @@ def hashing(stage: LessonStage) -> None:
     leaders = [partition.replicas[0] for partition in description.partitions]
     counts = {node: leaders.count(node) for node in stage.cluster.nodes}
     stage.did(
-        "number of partitions that prefer each broker as leader: " + ", ".join(f"b{n}: {c}" for n, c in counts.items())
+        "number of partitions that prefer each broker as leader: "
+        + ", ".join(f"broker {n}: {c}" for n, c in counts.items())
     )
     stage.check("these numbers differ by at most one", max(counts.values()) - min(counts.values()) <= 1)
     names = [name_of("learn", index) for index in range(300)]

@@ -18,7 +18,7 @@ def replication(stage: LessonStage) -> None:
     leader = stage.cluster.leader(topic, 0)
     stage.will(
         f"""
-        A partition has a leader (here b{leader}), which serves producers and consumers. Its followers fetch new
+        A partition has a leader (here broker {leader}), which serves producers and consumers. Its followers fetch new
         records from the leader. We write a hundred records and compare the three files. Then we trace one more
         record.
         """
@@ -46,8 +46,8 @@ def high_watermark(stage: LessonStage) -> None:
     stage.will(
         f"""
         Every in-sync replica has the records below the high watermark. Consumers get only those. We pause the
-        follower b{follower} (SIGSTOP) and write a record with acks=1, so only the leader must have it. No consumer
-        can read it until the follower has it too.
+        follower on broker {follower} (SIGSTOP) and write a record with acks=1, so only the leader must have it. No
+        consumer can read it until the follower has it too.
         """
     )
     with Consumer(stage.cluster.bootstrap, topic) as consumer:
@@ -56,13 +56,13 @@ def high_watermark(stage: LessonStage) -> None:
         stage.cluster.pause(follower)
         try:
             [(_, offset)] = stage.write(topic, [(None, "not yet everywhere")], acks=1)
-            stage.did(f"the leader has acknowledged the record at offset {offset}; b{follower} is stopped")
+            stage.did(f"the leader has acknowledged the record at offset {offset}; broker {follower} is stopped")
             early = take(consumer, 1, 1.0)
             stage.did(f"a consumer that waited for a second got {values(early) or 'nothing'}")
         finally:
             stage.cluster.resume(follower)
         late = take(consumer, 1)
-    stage.did(f"b{follower} continues, and the consumer got {values(late)}")
+    stage.did(f"broker {follower} continues, and the consumer got {values(late)}")
     stage.check("the consumer did not get the record while an in-sync replica lacked it", early == [])
     stage.check("the consumer got it when all in-sync replicas had it", values(late) == ["not yet everywhere"])
 
@@ -75,8 +75,8 @@ def acks(stage: LessonStage) -> None:
     stage.will(
         f"""
         acks=0: the producer does not wait. acks=1: the leader has the record. acks=all: every in-sync replica has
-        it on disk. We pause the follower b{follower}. Now acks=all must wait until this follower leaves the in-sync
-        replicas.
+        it on disk. We pause the follower on broker {follower}. Now acks=all must wait until this follower leaves the
+        in-sync replicas.
         """
     )
     choices: tuple[int | str, ...] = (0, 1, "all")
@@ -96,7 +96,7 @@ def acks(stage: LessonStage) -> None:
             producer.send(topic, "the first one makes connections").result(PATIENCE)
         times("all well", choices)
         stage.cluster.pause(follower)
-        waited = times(f"b{follower} stopped", (1, "all"))
+        waited = times(f"broker {follower} stopped", (1, "all"))
         isr = stage.cluster.isr(topic, 0)
     finally:
         stage.cluster.resume(follower)
@@ -116,8 +116,8 @@ def in_sync(stage: LessonStage) -> None:
     follower = _follower(stage, leader)
     stage.will(
         f"""
-        In-sync replicas have all records of the leader. We kill b{follower}: it leaves the in-sync replicas, and the
-        others continue. We start it again: it fetches the records that it missed, and then rejoins the in-sync
+        In-sync replicas have all records of the leader. We kill broker {follower}: it leaves the in-sync replicas, and
+        the others continue. We start it again: it fetches the records that it missed, and then rejoins the in-sync
         replicas.
         """
     )
@@ -141,9 +141,9 @@ def failover(stage: LessonStage) -> None:
     victim = stage.cluster.leader(topic, 0)
     stage.will(
         f"""
-        b{victim} leads. A producer writes a record every 10 ms, and we kill b{victim} (kill -9). The controller
-        notices it and elects another in-sync replica. The producer sends unacknowledged records again, to the new
-        leader.
+        Broker {victim} leads. A producer writes a record every 10 ms, and we kill broker {victim} (kill -9). The
+        controller notices it and elects another in-sync replica. The producer sends unacknowledged records again, to
+        the new leader.
         """
     )
     times: list[float] = []  # times of acknowledgements
@@ -162,10 +162,10 @@ def failover(stage: LessonStage) -> None:
         producer.flush(PATIENCE)
     leader = stage.cluster.leader(topic, 0)
     gap = max((later - earlier for earlier, later in pairwise(times) if later > killed), default=None)
-    stage.did(f"b{leader} leads now; the longest time without an acknowledgement was {seconds(gap)}")
+    stage.did(f"broker {leader} leads now; the longest time without an acknowledgement was {seconds(gap)}")
     stage.cluster.restart(victim)
     read = values(stage.read(topic, len(times)))
-    stage.check("another broker leads", leader not in (-1, victim), f"b{leader}")
+    stage.check("another broker leads", leader not in (-1, victim), f"broker {leader}")
     stage.check("every record was acknowledged", len(times) == 150, f"{len(times)} of 150")
     stage.check("all records are there, once and in order", read == [f"event {number}" for number in range(150)])
 
@@ -196,7 +196,7 @@ def minimum(stage: LessonStage) -> None:
         stage.cluster.restart(victim)
     stage.cluster.await_isr(topic, PATIENCE)
     again = stage.write(topic, [(None, "all three have it")])
-    stage.did(f"b{victim} is back, and acks=all was acknowledged at offset {again[0][1]}")
+    stage.did(f"broker {victim} is back, and acks=all was acknowledged at offset {again[0][1]}")
     stage.check("acks=all was refused while a replica was missing", bool(refused))
     stage.check(
         "acks=all works again when all replicas are back", values(stage.read(topic, 2))[-1:] == ["all three have it"]

@@ -19,8 +19,8 @@ def controller(stage: LessonStage) -> None:
     events()
     stage.will(
         f"""
-        One controller is active, here on b{active}. It watches the brokers and elects the leaders of partitions. We
-        kill it. A majority of the controllers elects a new active controller in a higher epoch, which continues the
+        One controller is active, here on broker {active}. It watches the brokers and elects the leaders of partitions.
+        We kill it. A majority of the controllers elects a new active controller in a higher epoch, which continues the
         work.
         """
     )
@@ -41,9 +41,9 @@ def controller(stage: LessonStage) -> None:
         if event.event in ("QuorumLeaderElected", "ControllerElected", "BrokerFencedEvent"):
             stage.did(f"{event.ms - killed} ms: {event.sentence}, because {event.cause}")
     now = stage.cluster.controller()
-    stage.did(f"the new active controller is on b{now}, and created a topic")
+    stage.did(f"the new active controller is on broker {now}, and created a topic")
     stage.cluster.restart(active)
-    stage.check("another controller is active", took is not None and now not in (-1, active), f"b{now}")
+    stage.check("another controller is active", took is not None and now not in (-1, active), f"broker {now}")
     stage.check("it fenced the dead broker", fenced())
 
 

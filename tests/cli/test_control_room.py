@@ -194,7 +194,9 @@ def test_the_screen_of_a_small_terminal_has_everything_that_counts() -> None:
     made = room(
         counted(1, replica(P0, 1234)),
         counted(2, replica(P0, 1230, leading=False)),
-        EventsReported(Millis(1), PLACES[1], [told("BrokerFencedEvent", "b3 was fenced", "its process has ended")], 0),
+        EventsReported(
+            Millis(1), PLACES[1], [told("BrokerFencedEvent", "broker 3 was fenced", "its process has ended")], 0
+        ),
     )
     shown = lines(made)
     assert len(shown) == 24
@@ -206,7 +208,7 @@ def test_the_screen_of_a_small_terminal_has_everything_that_counts() -> None:
     [row] = [line for line in shown if line.startswith("orders-0")]
     assert row.split() == ["orders-0", "1", "0", "1,2,3", "-", "1,234", "1,234"]
     assert shown[-1].startswith("1-9 node k kill")
-    assert "12:00:00.123 b3 was fenced: its process has ended" in shown
+    assert "12:00:00.123 broker 3 was fenced: its process has ended" in shown
 
 
 def test_a_large_terminal_has_more_columns_and_says_how_far_followers_are_behind() -> None:
@@ -286,7 +288,7 @@ def test_one_thing_that_happened_to_many_partitions_is_one_sentence() -> None:
         told(
             "IsrChanged",
             "...",
-            "b2's process has ended",
+            "broker 2's process has ended",
             partition=f"orders-{index}",
             before=[1, 2],
             isr=[1],
@@ -295,8 +297,8 @@ def test_one_thing_that_happened_to_many_partitions_is_one_sentence() -> None:
     ]
     shown = lines(room(EventsReported(Millis(1), PLACES[1], events, 0)), width=120)
     assert (
-        "12:00:00.123 1 b2 left the ISR of 9 partitions (orders-0,1,2,3,4,5 and 3 more): b2's process has ended"
-        in shown
+        "12:00:00.123 1 broker 2 left the ISR of 9 partitions (orders-0,1,2,3,4,5 and 3 more): "
+        "broker 2's process has ended" in shown
     )
 
 

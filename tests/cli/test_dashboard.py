@@ -115,7 +115,7 @@ def test_a_node_is_killed_by_a_key_and_the_screen_says_so_and_why_and_brings_it_
             screen.until(lambda text: "3 partitions  all in sync" in text and text.count("serving") == 3)
             victim = cluster.leader("orders", 0)
             screen.press(f"{victim}k")
-            text = screen.until(lambda text: f"b{victim} was fenced" in text)
+            text = screen.until(lambda text: f"broker {victim} was fenced" in text)
             assert re.search(rf"^{victim} .*dead", text, re.MULTILINE)
             screen.until(lambda text: "3 not fully in sync" in text and f"after b{victim}" in text)
             screen.resize(160, 50)

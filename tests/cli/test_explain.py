@@ -66,13 +66,13 @@ def test_a_kill_is_told_with_its_cause_and_epochs_from_files_and_from_the_nodes(
             assert main(["explain", *where]) == 0
             told = capsys.readouterr().out
             assert "topic 'orders' was created: 6 partitions, replication factor 3" in told
-            assert f"b{victim} was fenced (broker epoch " in told
-            assert f"b{victim} left the ISR of 6 partitions (orders-0,1,2,3,4,5" in told
-            assert f"because b{victim}'s process has ended (connection refused)" in told
+            assert f"broker {victim} was fenced (broker epoch " in told
+            assert f"broker {victim} left the ISR of 6 partitions (orders-0,1,2,3,4,5" in told
+            assert f"because broker {victim}'s process has ended (connection refused)" in told
         assert main(["explain", "--data", str(tmp_path), "--partition", f"orders/{index}", "--json"]) == 0
         story = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
         [led] = [passage for passage in story if f"leads orders-{index} after b{victim}" in passage["sentence"]]
-        assert led["cause"] == f"b{victim}'s process has ended (connection refused)"
+        assert led["cause"] == f"broker {victim}'s process has ended (connection refused)"
         assert not any(f"orders-{(index + 1) % 6}" in passage["sentence"] for passage in story)
         assert main(["explain", "--data", str(tmp_path), "--since", "2100-01-01"]) == 0
         assert capsys.readouterr().out == "no events since then\n"
@@ -98,7 +98,7 @@ def test_the_story_goes_on_while_it_is_followed(place: Home) -> None:
                 if killed and "left the ISR of 3 partitions" in told[-1]:
                     break
             assert killed, told
-            assert f"b{victim} left the ISR of 3 partitions" in told
+            assert f"broker {victim} left the ISR of 3 partitions" in told
         finally:
             timer.cancel()
             process.kill()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from barnabas.cluster.directory.event_file import RecordedEvent, iso
 from barnabas.cluster.event_summary import names, summarize
 
-REFUSED = "b2's process has ended (connection refused)"
+REFUSED = "broker 2's process has ended (connection refused)"
 
 
 def event(kind: str, ms: int, cause: str = REFUSED, sentence: str = "as it was", **fields: object) -> RecordedEvent:
@@ -23,8 +23,8 @@ def led(partition: str, ms: int = 0, leader: int = 3, before: int = 2) -> Record
 def test_leaders_and_isrs_that_change_in_turn_are_two_sentences() -> None:
     story = summarize([led("orders-10"), left("orders-10"), led("orders-2"), left("orders-2"), left("pay-0")])
     assert [(passage.sentence, passage.which, passage.cause) for passage in story] == [
-        ("b3 leads 2 partitions after b2", "orders-2,10", REFUSED),
-        ("b2 left the ISR of 3 partitions", "orders-2,10 pay-0", REFUSED),
+        ("broker 3 leads 2 partitions after broker 2", "orders-2,10", REFUSED),
+        ("broker 2 left the ISR of 3 partitions", "orders-2,10 pay-0", REFUSED),
     ]
     assert [len(passage.events) for passage in story] == [2, 3]
 
@@ -41,23 +41,30 @@ def test_another_cause_or_another_second_is_another_sentence() -> None:
 
 def test_that_nobody_leads_is_said() -> None:
     [passage] = summarize([led("a-0", leader=-1), led("a-1", leader=-1)])
-    assert passage.sentence == "2 partitions have no leader: b2 led them, and no eligible replicas are up"
+    assert passage.sentence == "2 partitions have no leader: broker 2 led them, and no eligible replicas are up"
 
 
 def test_joining_is_proposed_by_many_leaders_and_is_one_sentence() -> None:
     joins = [
-        event("IsrChanged", 0, f"leader b{leader} proposed it", partition=f"a-{leader}", before=[1], isr=[1, 2])
+        event(
+            "IsrChanged",
+            0,
+            f"broker {leader}, the leader, proposed it",
+            partition=f"a-{leader}",
+            before=[1],
+            isr=[1, 2],
+        )
         for leader in (1, 3)
     ]
     [passage] = summarize(joins)
-    assert (passage.sentence, passage.cause) == ("b2 joined the ISR of 2 partitions", "the leader proposed it")
+    assert (passage.sentence, passage.cause) == ("broker 2 joined the ISR of 2 partitions", "the leader proposed it")
 
 
 def test_who_left_and_stays_eligible_is_told_apart_from_who_did_not() -> None:
     story = summarize([left("a-0", elr=(2,)), left("a-1", elr=(2,)), left("a-2"), left("a-3")])
     assert [passage.sentence for passage in story] == [
-        "b2 left the ISR of 2 partitions, but may still lead",
-        "b2 left the ISR of 2 partitions",
+        "broker 2 left the ISR of 2 partitions, but may still lead",
+        "broker 2 left the ISR of 2 partitions",
     ]
 
 

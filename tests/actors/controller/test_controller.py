@@ -137,7 +137,7 @@ def test_a_silent_broker_is_fenced_when_its_session_ends_and_its_partitions_move
     assert all(state.leader in {2, 3} and 1 not in state.isr for state in scene.image.partitions.values())
     assert scene.image.violations() == []
     moved = [event for event in scene.ctx.events if isinstance(event, PartitionLeaderChanged)]
-    assert moved[-1].cause == "b1 sent no heartbeat for 3000 ms"
+    assert moved[-1].cause == "broker 1 sent no heartbeat for 3000 ms"
     assert [event for event in scene.ctx.events if isinstance(event, IsrChanged)]
 
 
@@ -329,7 +329,7 @@ def test_a_committed_record_that_cannot_be_applied_ends_a_standby_too() -> None:
     scene.raft.replicated(encode_records([LeaderChanged(1, 2, [1, 2])]))
     scene.controller.on_synced(scene.ctx.disk.written, scene.ctx)
     scene.raft.replicated(encode_records([BrokerFenced(8, 8)]))
-    with pytest.raises(ImpossibleRecord, match="b8 is unknown"):
+    with pytest.raises(ImpossibleRecord, match="broker 8 is unknown"):
         scene.controller.on_synced(scene.ctx.disk.written, scene.ctx)
 
 

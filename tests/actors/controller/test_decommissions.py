@@ -92,7 +92,7 @@ def test_a_broker_that_goes_gets_nothing_new() -> None:
     [(error, reason)] = scene.outcomes(Reassign(52, CLIENT, [PartitionTarget("more", 0, [1, 2, 3])]))
     assert (error, reason) == (
         ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-        "b1 is being decommissioned: it gets no new replicas.",
+        "Broker 1 is being decommissioned: it gets no new replicas.",
     )
 
 
@@ -101,13 +101,13 @@ def test_it_is_refused_in_words_when_too_few_would_be_left() -> None:
     error, reason = scene.drain(1)
     assert error is ErrorCode.POLICY_VIOLATION
     assert (
-        "b1 cannot be decommissioned: orders-0 has 3 replicas, and only b2 and b3 are up and not being decommissioned"
-        in reason
+        "Broker 1 cannot be decommissioned: orders-0 has 3 replicas, "
+        "and only broker 2 and broker 3 are up and not being decommissioned" in reason
     )
     scene = Scene(brokers=4)
     scene.fence(4)
-    assert "only b2 and b3 are up" in scene.drain(1)[1]
-    assert "b7 is not registered: there are b1, b2, b3, b4" in scene.drain(7)[1]
+    assert "only broker 2 and broker 3 are up" in scene.drain(1)[1]
+    assert "Broker 7 is not registered: there are 1, 2, 3, 4" in scene.drain(7)[1]
     assert "nothing to cancel" in scene.drain(1, cancel=True)[1]
 
 
@@ -115,7 +115,7 @@ def test_a_second_one_may_go_only_if_enough_stay() -> None:
     scene = Scene(brokers=5)
     scene.drain(1)
     assert scene.drain(2)[0] is ErrorCode.NONE
-    assert "only b4 and b5 are up and not being decommissioned" in scene.drain(3)[1]
+    assert "only broker 4 and broker 5 are up and not being decommissioned" in scene.drain(3)[1]
 
 
 def test_a_broker_that_is_dead_is_drained_from_the_others() -> None:

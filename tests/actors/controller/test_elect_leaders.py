@@ -55,7 +55,7 @@ def test_why_it_does_not_is_said() -> None:
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     ]
-    assert outcomes[0][1] == "b1, the preferred leader of orders-0, is not up."
+    assert outcomes[0][1] == "Broker 1, the preferred leader of orders-0, is not up."
     scene.unfence(1)
     [(_, sentence)] = scene.outcomes(ElectLeaders(3, CLIENT, [("orders", 0)]))
     assert "is not in sync" in sentence
@@ -93,14 +93,14 @@ def test_an_unclean_election_is_refused_in_words() -> None:
     assert isinstance(reply, PartitionsDone)
     assert "name each partition" in reply.reason
     [(error, sentence)] = scene.outcomes(ElectLeaders(3, CLIENT, [("orders", 0)], unclean=True))
-    assert (error, "b1 leads orders-0" in sentence) == (ErrorCode.ELECTION_NOT_NEEDED, True)
+    assert (error, "Broker 1 leads orders-0" in sentence) == (ErrorCode.ELECTION_NOT_NEEDED, True)
     for broker in (1, 2, 3):
         scene.fence(broker)
     [(error, sentence)] = scene.outcomes(ElectLeaders(4, CLIENT, [("orders", 0)], unclean=True))
     assert (error, "is up" in sentence) == (ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, True)
     request = ElectLeaders(5, CLIENT, [("orders", 0)], unclean=True, leaders=[("orders", 0, 1)])
     [(error, sentence)] = scene.outcomes(request)
-    assert (error, "b1 is not a replica" in sentence) == (ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, True)
+    assert (error, "Broker 1 is not a replica" in sentence) == (ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, True)
 
 
 def test_no_record_elects_uncleanly_while_somebody_leads() -> None:

@@ -55,7 +55,7 @@ def test_a_broker_that_does_not_know_the_level_is_refused() -> None:
     refused = knowing(scene, 1).register(2)
     assert (refused.error, refused.reason) == (
         ErrorCode.UNSUPPORTED_VERSION,
-        "The cluster has level 2, b2 knows 1: upgrade it.",
+        "The cluster has level 2, broker 2 knows 1: upgrade it.",
     )
 
 

@@ -206,8 +206,8 @@ def test_a_request_that_changed_nothing_changes_nothing_when_it_comes_again_late
         (PartitionTarget("nothing", 0, [1]), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "no topic 'nothing'"),
         (PartitionTarget("orders", 9, [1]), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "no partition 9"),
         (PartitionTarget("orders", 0, []), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "at least one replica"),
-        (PartitionTarget("orders", 0, [1, 1]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "b1 is named twice"),
-        (PartitionTarget("orders", 0, [1, 9]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "b9 is not registered"),
+        (PartitionTarget("orders", 0, [1, 1]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "Broker 1 is named twice"),
+        (PartitionTarget("orders", 0, [1, 9]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "Broker 9 is not registered"),
         (PartitionTarget("orders", 0, None), ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "does not move"),
     ],
 )

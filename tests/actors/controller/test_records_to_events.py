@@ -40,15 +40,15 @@ def told(*records: MetadataRecord) -> list[str]:
 
 def test_a_leader_that_falls_is_two_sentences() -> None:
     assert told(PartitionChanged(P, 2, 1, 1, [2, 3])) == [
-        "b2 leads orders-0 after b1 in leader epoch 1",
-        "orders-0: b1 left the ISR, now [2, 3]",
+        "broker 2 leads orders-0 after broker 1 in leader epoch 1",
+        "orders-0: broker 1 left the ISR, now [2, 3]",
     ]
 
 
 def test_a_partition_without_a_leader_says_who_led_it_and_who_may() -> None:
     assert told(PartitionChanged(P, -1, 1, 1, [], [1, 3])) == [
-        "orders-0 has no leader: b1 led it, and no eligible replica is up",
-        "orders-0: b1 and b2 and b3 left the ISR, now [], eligible to lead: [1, 3]",
+        "orders-0 has no leader: broker 1 led it, and no eligible replica is up",
+        "orders-0: broker 1 and broker 2 and broker 3 left the ISR, now [], eligible to lead: [1, 3]",
     ]
 
 
@@ -65,13 +65,13 @@ def test_every_other_record_is_one_sentence() -> None:
         ProducerIdsTaken(1, 1000),
         ClusterDefaults(6, 3, {}),
     ) == [
-        "b1 registered from tcp://h:1, broker epoch 2",
-        "b1 was fenced",
-        "b1 was unfenced",
-        "b1 started its controlled shutdown",
+        "broker 1 registered from tcp://h:1, broker epoch 2",
+        "broker 1 was fenced",
+        "broker 1 was unfenced",
+        "broker 1 started its controlled shutdown",
         "topic 'new' was created: 1 partition, replication factor 2",
         "topic 'orders' was deleted",
-        "b1 was given producer ids up to 1000",
+        "broker 1 was given producer ids up to 1000",
         "topics have 6 partitions and 3 replicas by default",
     ]
 
@@ -83,12 +83,12 @@ def test_a_move_is_told_when_it_begins_when_it_ends_and_when_it_is_cancelled() -
     scene.apply([begun], scene.end)
     grown = PartitionChanged(P, 1, 0, 2, [1, 2], target=[1, 4], adding=[4])
     assert [event.sentence() for event in events_of_records(scene, [grown], scene.end, "because")] == [
-        "orders-0: b3 left the ISR, now [1, 2]"
+        "orders-0: broker 3 left the ISR, now [1, 2]"
     ]
     ended = PartitionChanged(P, 1, 1, 2, [1, 4], replicas=[1, 4])
     assert [event.sentence() for event in events_of_records(scene, [ended], scene.end, "because")] == [
         "orders-0 has moved from brokers [1, 2, 3] to [1, 4]",
-        "orders-0: b4 joined the ISR, b2 and b3 left the ISR, now [1, 4]",
+        "orders-0: broker 4 joined the ISR, broker 2 and broker 3 left the ISR, now [1, 4]",
     ]
     cancelled = PartitionChanged(P, 1, 1, 2, [1, 2, 3], replicas=[1, 2, 3])
     assert [event.sentence() for event in events_of_records(scene, [cancelled], scene.end, "because")] == [
@@ -113,5 +113,5 @@ def test_what_people_changed_is_told() -> None:
     scene.apply([PartitionChanged(P, -1, 1, 1, [], [1])], scene.end)
     unclean = PartitionChanged(P, 3, 2, 2, [3], unclean=True)
     assert next(event.sentence() for event in events_of_records(scene, [unclean], scene.end, "because")) == (
-        "b3 leads orders-0 in leader epoch 2 by an unclean election: records that b3 does not have are lost"
+        "broker 3 leads orders-0 in leader epoch 2 by an unclean election: records that broker 3 does not have are lost"
     )

@@ -65,7 +65,7 @@ def test_a_late_registration_of_a_life_that_never_was_a_member_is_refused() -> N
     scene.beat(2, life=3)
     late = scene.register(2, life=2, count=2)
     assert late.error is ErrorCode.DUPLICATE_BROKER_REGISTRATION
-    assert late.reason == "A later start of b2 has registered already."
+    assert late.reason == "A later start of broker 2 has registered already."
     assert scene.image.brokers[2].epoch == epoch
 
 

@@ -43,7 +43,7 @@ def test_a_topic_without_figures_takes_the_defaults() -> None:
         (
             CreateTopic(1, CLIENT, "t", assignments=[[1, 7]]),
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-            "b7 is not registered",
+            "Broker 7 is not registered",
         ),
         (CreateTopic(1, CLIENT, "t", assignments=[[1, 2], [3]]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "equally many"),
         (DeleteTopic(1, CLIENT, "t"), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "no topic 't'"),

@@ -52,7 +52,7 @@ def test_a_line_says_when_where_what_and_why(tmp_path: Path) -> None:
         "actor": "controller",
         "event": "BrokerFencedEvent",
         "fields": {"broker": 2, "broker_epoch": 1},
-        "sentence": "b2 was fenced",
+        "sentence": "broker 2 was fenced",
         "cause": "its process is gone",
     }
 
@@ -159,7 +159,7 @@ def test_events_are_followed_as_they_happen(place: Home) -> None:
             assert served == {1, 2, 3}
             assert place.barnabas("kill", 2, "--data", "data").code == 0
             fenced_now = next(event for event in told if event.event == "BrokerFencedEvent")
-            assert fenced_now.sentence == "b2 was fenced"
+            assert fenced_now.sentence == "broker 2 was fenced"
             assert place.barnabas("restart", 2, "--data", "data").code == 0
             assert next(unfenced(told)).fields["broker"] == 2
             follow.send_signal(signal.SIGINT)

@@ -140,9 +140,9 @@ def changed(**fields: object) -> PartitionChanged:
 @pytest.mark.parametrize(
     ("record", "sentence"),
     [
-        (BrokerFenced(1, 9), "b1 is in epoch 0, the record says epoch 9"),
-        (BrokerFenced(7, 0), "b7 is unknown"),
-        (registered(1), "b1 was 1001 before"),
+        (BrokerFenced(1, 9), "broker 1 is in epoch 0, the record says epoch 9"),
+        (BrokerFenced(7, 0), "broker 7 is unknown"),
+        (registered(1), "broker 1 was 1001 before"),
         (TopicCreated(T, "other"), "exists"),
         (TopicCreated(TopicId("U" * 22), "orders"), "exists"),
         (TopicDeleted(TopicId("U" * 22)), "does not exist"),

@@ -106,15 +106,19 @@ def test_a_topic_is_altered_and_says_where_each_config_comes_from(admin: Admin, 
             "log.retention.ms applies to all brokers",
         ),
         (["broker", "configs", "77"], 1, "there is no broker '77'; there are 1, 2, 3, 4, 5."),
-        (["broker", "decommission", "77"], 1, "b77 is not registered: there are b1, b2, b3, b4, b5."),
-        (["broker", "remove", "77"], 1, "b77 is not registered: there are b1, b2, b3, b4, b5."),
+        (["broker", "decommission", "77"], 1, "broker 77 is not registered: there are 1, 2, 3, 4, 5."),
+        (["broker", "remove", "77"], 1, "broker 77 is not registered: there are 1, 2, 3, 4, 5."),
         (
             ["broker", "decommission", "1"],
             1,
-            "b1 cannot be decommissioned: everywhere-0 has 5 replicas, and only",
+            "broker 1 cannot be decommissioned: everywhere-0 has 5 replicas, and only",
         ),
-        (["reassign", "execute", "--partition", "refused:0=1,9"], 1, "b9 is not registered: there are b1, b2, b3, b4"),
-        (["reassign", "execute", "--partition", "refused:0=1,1"], 1, "b1 is named twice in [1, 1]."),
+        (
+            ["reassign", "execute", "--partition", "refused:0=1,9"],
+            1,
+            "Broker 9 is not registered: there are 1, 2, 3, 4",
+        ),
+        (["reassign", "execute", "--partition", "refused:0=1,1"], 1, "Broker 1 is named twice in [1, 1]."),
         (
             ["reassign", "execute", "--partition", "refused=1"],
             2,
@@ -272,7 +276,9 @@ def test_a_broker_is_added_to_a_running_cluster_takes_its_share_and_another_goes
             kept = place.barnabas("broker", "remove", 1)
             assert (kept.code, kept.err.partition(",")[0]) == (1, "barnabas: node 1 also runs a controller")
             too_few = place.barnabas("broker", "decommission", 4)
-            assert too_few.err.startswith("barnabas: b4 cannot be decommissioned: orders-0 has 3 replicas, and only b2")
+            assert too_few.err.startswith(
+                "barnabas: broker 4 cannot be decommissioned: orders-0 has 3 replicas, and only broker 2"
+            )
             assert place.barnabas("broker", "decommission", 1, "--cancel").out == "broker 1 stays in the cluster\n"
             assert place.barnabas("broker", "decommission", 4).code == 0
             assert place.barnabas("broker", "remove", 4).out == "removed broker 4 from the cluster\n"

@@ -481,7 +481,9 @@ def test_through_a_proxy_a_death_is_noticed_at_once_and_an_isolation_is_not(
             leader = cluster.leader("orders", 0)
             cluster.kill(leader)
             producer.send("orders", b"after a death").result(20)
-            assert f"b{leader} was fenced: b{leader}'s process has ended (connection refused)" in causes(cluster)
+            assert f"broker {leader} was fenced: broker {leader}'s process has ended (connection refused)" in causes(
+                cluster
+            )
             cluster.restart(leader)
             cluster.await_isr("orders")
             leader = cluster.leader("orders", 0)
@@ -489,7 +491,7 @@ def test_through_a_proxy_a_death_is_noticed_at_once_and_an_isolation_is_not(
             producer.send("orders", b"after an isolation").result(20)
             cluster.heal(leader)
             cluster.await_isr("orders")
-            assert f"b{leader} was fenced: b{leader} sent no heartbeat for 1000 ms" in causes(cluster)
+            assert f"broker {leader} was fenced: broker {leader} sent no heartbeat for 1000 ms" in causes(cluster)
         with cluster.consumer("orders") as consumer:
             assert [record.value for record in consumer.poll(10)][-1] == b"after an isolation"
         ways = LinkControl(cluster.formatted).ways()

@@ -95,7 +95,7 @@ def test_a_leader_that_is_cut_off_is_replaced_and_comes_back_as_a_follower(clust
         producer.send("orders", b"while cut off").result(30)
     directories = {node: cluster.directory / f"node-{node}" for node in cluster.nodes}
     told = [event.sentence for event in Tails(directories).poll()]
-    assert f"b{leader} was fenced" in told, told
+    assert f"broker {leader} was fenced" in told, told
     cluster.heal(leader)
     cluster.await_isr("orders")
     assert cluster.leader("orders", 0) != leader
