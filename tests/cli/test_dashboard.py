@@ -117,7 +117,7 @@ def test_a_node_is_killed_by_a_key_and_the_screen_says_so_and_why_and_brings_it_
             screen.press(f"{victim}k")
             text = screen.until(lambda text: f"broker {victim} was fenced" in text)
             assert re.search(rf"^{victim} .*dead", text, re.MULTILINE)
-            screen.until(lambda text: "3 not fully in sync" in text and f"after b{victim}" in text)
+            screen.until(lambda text: "3 not fully in sync" in text and f"after broker {victim}" in text)
             screen.resize(160, 50)
             screen.until(lambda text: "ADDRESS" in text and text.startswith("Barnabas "))
             screen.press("r")

@@ -71,7 +71,7 @@ def test_a_kill_is_told_with_its_cause_and_epochs_from_files_and_from_the_nodes(
             assert f"because broker {victim}'s process has ended (connection refused)" in told
         assert main(["explain", "--data", str(tmp_path), "--partition", f"orders/{index}", "--json"]) == 0
         story = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
-        [led] = [passage for passage in story if f"leads orders-{index} after b{victim}" in passage["sentence"]]
+        [led] = [passage for passage in story if f"leads orders-{index} after broker {victim}" in passage["sentence"]]
         assert led["cause"] == f"broker {victim}'s process has ended (connection refused)"
         assert not any(f"orders-{(index + 1) % 6}" in passage["sentence"] for passage in story)
         assert main(["explain", "--data", str(tmp_path), "--since", "2100-01-01"]) == 0
