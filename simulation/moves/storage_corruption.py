@@ -10,6 +10,9 @@ Some bytes are never damaged, because no broker could detect the damage:
 - The first 16 bytes of any batch in a compacted log. There a batch may be followed by a gap, so a wrong offset inside
   the gap looks valid.
 
+Nor does a whole batch of another log replace a batch with the same first offset. Kafka's format names no partition in
+a batch, so it would be valid there.
+
 Bits do not flip in the CRC and in the last offset of a batch either. A broker would detect this like any other damage,
 so the tests lose nothing. But the checkers identify batches by these fields (`log_mirror.Line`), and would confuse the
 batch with another one.
@@ -79,6 +82,8 @@ class LostWrite(Fault, frozen=True):
         if self.offset + length > disk.at_rest(self.path):
             return False  # the file is about to be replaced by a longer one
         found = disk.peek(self.other)[:length] if self.other else b""
+        if self.path.endswith(LOGS) and passes_for_a_batch(found, disk.peek(self.path), self.offset):
+            return False
         nemesis.budget.spoilt(self.host)
         disk.overwrite(self.path, self.offset, found.ljust(length, b"\0"))
         return True
@@ -240,6 +245,15 @@ def known_by(data: bytes) -> set[int]:
     except InvalidBatch:
         pass
     return found
+
+
+def passes_for_a_batch(data: bytes, segment: bytes, position: int) -> bool:
+    """Return whether the data begins with a whole batch that has the offset of the segment's batch at this position."""
+    try:
+        _, first = next(iter_headers(data))
+        return any(at == position and own.base_offset == first.base_offset for at, own in iter_headers(segment))
+    except (InvalidBatch, StopIteration):
+        return False
 
 
 def guarded(disk: MemoryDisk, path: str, offset: int, length: int) -> bool:

@@ -8,11 +8,12 @@ from barnabas.simulation import swarm_draw
 from barnabas.simulation.beyond_budget import BeyondChecker, missing, settle
 from barnabas.simulation.cluster_budget import LEAST_WORK
 from barnabas.simulation.history import Op
-from barnabas.simulation.moves.storage_corruption import BitRot, LyingDisk
+from barnabas.simulation.moves.storage_corruption import BitRot, LyingDisk, passes_for_a_batch
 from barnabas.simulation.run import Options, Simulation, simulate
 from barnabas.simulation.schedule import Step
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.swarm_draw import SPOILING
+from barnabas.storage.records.batch import encode_batch
 from support.seeds import seeds
 
 
@@ -61,3 +62,14 @@ def test_beyond_the_budget_power_goes_with_what_was_not_flushed_only_when_there_
     assert not simulation.budget.may_lose_power("b1")
     simulation.workload.acknowledged = LEAST_WORK + 1
     assert simulation.budget.may_lose_power("b1")
+
+
+def test_a_misdirected_write_is_left_out_only_if_no_broker_could_notice_it() -> None:
+    """Found by seed 299503307208886: the first batch of one log replaced the first batch of another."""
+    own, second, foreign = (
+        encode_batch([(b"", value, (), 1, -1)], base_offset=base) for base, value in ((0, b"a"), (1, b"b"), (0, b"c"))
+    )
+    assert passes_for_a_batch(foreign + b"more", own + second, 0)
+    assert not passes_for_a_batch(foreign, own + second, len(own))
+    assert not passes_for_a_batch(foreign[:-1], own + second, 0)
+    assert not passes_for_a_batch(b"", own + second, 0)
