@@ -26,6 +26,7 @@ from ..client.arguments import FOREVER, ConfigValue, as_amount
 from ..client.errors import BarnabasError
 from ..client.internals.fork_guard import ForkGuard
 from ..client.internals.signatures import checked
+from .config.broker_configs import with_topic_defaults
 from .config.loading import ClusterConfig, load, local
 from .config.overrides import Topics, with_broker_configs, with_topics
 from .config.settings import Faults, LinkKind
@@ -149,7 +150,7 @@ class Cluster:
         before = None if self._has_config else read_formatted(directory)
         if before is None:
             return config
-        config = replace(config, topic_defaults=before.config.topic_defaults).with_level(before.config.cluster.level)
+        config = with_topic_defaults(config, before.config).with_level(before.config.cluster.level)
         return with_broker_configs(config, self._broker_configs) if self._broker_configs else config
 
     def stop(self, patience: float = STOP_PATIENCE) -> None:

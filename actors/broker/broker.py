@@ -111,7 +111,7 @@ class BrokerConfig(msgspec.Struct, frozen=True):
     # Role changes in one slice, before other messages are handled; each takes up to a millisecond, or more on a busy
     # disk.
     roles_at_once: int = 10
-    static_configs: dict[str, str] = {}  # values from the cluster file for configs that can be changed at run time
+    static_configs: dict[str, str] = {}  # the broker configs in the cluster file
     coordinators: tuple[str, ...] = ()  # the names of the coordinator actors in the same node
 
     @property

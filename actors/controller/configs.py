@@ -17,7 +17,7 @@ topics is fixed, because their readers depend on it.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from operator import eq
 
@@ -34,8 +34,9 @@ from ..messages.admin import (
     DescribeConfigs,
 )
 from ..metadata import broker_configs, topic_configs
-from ..metadata.broker_configs import ALL_BROKERS, FOR_ALL, TOPIC_NAMES
-from ..metadata.config_definition import ConfigDefinition, items
+from ..metadata.broker_config_table import TABLE, TOPIC_NAMES, Row, Verdict, row_of
+from ..metadata.broker_configs import ALL_BROKERS, AT_LEVEL_1, FOR_ALL
+from ..metadata.config_definition import QUOTED, ConfigDefinition, items
 from ..metadata.image import MetadataImage
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from ..metadata.records import BrokersConfigured, ClusterDefaults, MetadataRecord, PartitionChanged, TopicConfigured
@@ -65,7 +66,14 @@ def alter_configs(image: MetadataImage, request: AlterConfigs) -> AdminResult:
     else:
         broker = _broker(image, request.name)
         before = image.broker_configs.get(broker, {})
+        if fixed := fixed_at_start(request.changes):
+            raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, fixed)
         after = _altered(before, request, broker_configs.DEFINITIONS)
+        if image.level < 2 and (later := sorted(after.keys() - AT_LEVEL_1)):
+            reason = (
+                f"{later[0]} has no effect, and can be stored from cluster level 2: see `barnabas cluster upgrade`."
+            )
+            raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, reason)
         only_for_all = sorted(FOR_ALL & set(after)) if broker != ALL_BROKERS else []
         if only_for_all:
             reason = f"{only_for_all[0]} applies to all brokers: set it for all of them, not for broker {broker}."
@@ -74,6 +82,16 @@ def alter_configs(image: MetadataImage, request: AlterConfigs) -> AdminResult:
         of = "all brokers" if broker == ALL_BROKERS else f"broker {broker}"
     records = [] if after == before else [record, *_after_lower_min_insync(image, record)]
     return AdminResult(records, f"a client altered the configs of {of}", topic_id, tried=request.validate_only)
+
+
+def fixed_at_start(changes: Iterable[ConfigChange]) -> str | None:
+    """Return a sentence about the first change of a broker config that cannot change at run time; None if all can."""
+    for change in changes:
+        row = row_of(change.name[:QUOTED])
+        if row is not None and not row.dynamic and change.operation != "delete":
+            refusal = row.refusal(change.value) if row.verdict is Verdict.REFUSED else None
+            return refusal or f"{row.name} is read from the cluster file when a broker starts: change it there."
+    return None
 
 
 def follow_file(image: MetadataImage, file: ClusterDefaults) -> list[MetadataRecord]:
@@ -176,8 +194,8 @@ def _description(image: MetadataImage, resource: ConfigResource) -> ConfigDescri
             entries = topic_entries(image, topic_named(image, resource.name).configs)
         else:
             broker = _broker(image, resource.name)
-            entries = [_broker_entry(image, broker, d) for d in broker_configs.DEFINITIONS.values()]
-            entries += _read_only_entries(image, broker)
+            rows = TABLE.values() if resource.keys is None else map(TABLE.get, dict.fromkeys(resource.keys))
+            entries = _broker_entries(image, broker, (row for row in rows if row is not None))
     except AdminRequestRefused as refused:
         return ConfigDescription(resource.kind, resource.name, refused.error, refused.reason)
     wanted = None if resource.keys is None else set(resource.keys)
@@ -201,14 +219,22 @@ def _topic_entry(image: MetadataImage, own: Mapping[str, str], definition: Confi
     return _entry(definition, synonyms, called, read_only=definition.fixed)
 
 
-def _broker_entry(image: MetadataImage, broker: int, definition: ConfigDefinition) -> ConfigEntry:
-    name = definition.name
-    synonyms = []
-    value = image.broker_configs.get(broker, {}).get(name)
-    if broker != ALL_BROKERS and value is not None:
-        synonyms.append(ConfigSynonym(name, value, ConfigSource.BROKER))
-    synonyms += _cluster_wide_synonyms(image, name)
-    return _entry(definition, synonyms, name)
+def _broker_entries(image: MetadataImage, broker: int, rows: Iterable[Row]) -> list[ConfigEntry]:
+    """Describe these configs. Those of a node, and those that Kafka does not show, appear only if they have a value."""
+    facts = _facts(image, broker)
+    entries = []
+    for row in rows:
+        if (fact := facts.get(row.name)) is not None:
+            origin = [ConfigSynonym(row.name, fact, ConfigSource.FILE)]
+            entries.append(ConfigEntry(row.name, fact, fact, ConfigSource.FILE, row.kind, row.doc, True, origin))
+            continue
+        synonyms = _cluster_wide_synonyms(image, row.name)
+        own = image.broker_configs.get(broker, {}).get(row.name)
+        if broker != ALL_BROKERS and own is not None:
+            synonyms.insert(0, ConfigSynonym(row.name, own, ConfigSource.BROKER))
+        if synonyms or row.name in AT_LEVEL_1 or not (row.node or row.internal or row.removed):
+            entries.append(_entry(row, synonyms, row.name, read_only=not row.dynamic))
+    return entries
 
 
 def _cluster_wide_synonyms(image: MetadataImage, name: str) -> list[ConfigSynonym]:
@@ -251,29 +277,16 @@ def _entry(
     )
 
 
-def _read_only_entries(image: MetadataImage, broker: int) -> list[ConfigEntry]:
-    """Return read-only configs: the properties of a broker, and the defaults for new topics."""
-    facts: list[tuple[str, str, str, str]] = []
+def _facts(image: MetadataImage, broker: int) -> dict[str, str]:
+    """Return the configs whose values the metadata has: the defaults for new topics, and the properties of a broker."""
+    facts = {}
     if image.defaults is not None:
-        replication, partitions = str(image.defaults.replication), str(image.defaults.partitions)
-        facts += [
-            ("default.replication.factor", replication, "int", "The default replication factor of new topics."),
-            ("num.partitions", partitions, "int", "The default number of partitions of new topics."),
-        ]
+        facts["default.replication.factor"] = str(image.defaults.replication)
+        facts["num.partitions"] = str(image.defaults.partitions)
     if broker != ALL_BROKERS:
         state = image.brokers[broker]
-        facts += [
-            ("broker.id", str(broker), "int", "The id of this broker."),
-            (
-                "broker.rack",
-                state.rack,
-                "string",
-                "The rack of this broker. The controller spreads replicas over racks.",
-            ),
-        ]
-    return [
-        ConfigEntry(
-            name, value, value, ConfigSource.FILE, type_, doc, True, [ConfigSynonym(name, value, ConfigSource.FILE)]
-        )
-        for name, value, type_, doc in facts
-    ]
+        facts["broker.id"] = facts["node.id"] = str(broker)
+        facts["broker.rack"] = state.rack
+        facts["process.roles"] = "broker,controller" if broker in image.voters else "broker"
+        facts["advertised.listeners"] = ",".join(f"{name}://{place}" for name, place in state.listeners.items())
+    return facts

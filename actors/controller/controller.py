@@ -124,6 +124,7 @@ class Controller(Actor):
 
     def on_start(self, ctx: Context) -> None:
         self.image, snapshots = self._snapshots.start(ctx)
+        self.image.static_configs = self.config.static_configs
         self.metadata_source = MetadataSource(self.config.cluster_id, self.image, self.raft)
         self.raft.start(ctx, LogBase(self.image.end, self.image.controller_epoch), snapshots)
         self._advance(ctx)
@@ -187,6 +188,7 @@ class Controller(Actor):
         if loaded is not None:
             assert not self.active, "the active controller never loads a snapshot"
             self.image = loaded
+            self.image.static_configs = self.config.static_configs
             self.metadata_source = MetadataSource(self.config.cluster_id, self.image, self.raft)
         self._advance(ctx)
 

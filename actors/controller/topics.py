@@ -13,8 +13,9 @@ from ..kernel import Context, Message
 from ..messages.admin import CreatePartitions, CreateTopic, DeleteTopic, DeleteTopics
 from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from ..messages.envelope import Partition, TopicId
+from ..metadata.broker_configs import DELETE_TOPICS, OFFSETS_REPLICATION
 from ..metadata.image import MetadataImage
-from ..metadata.internal_topics import INTERNAL_TOPICS, internal_topic
+from ..metadata.internal_topics import GROUP_OFFSETS, INTERNAL_TOPICS, internal_topic
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..metadata.state import TopicState
 from ..metadata.topic_configs import normalized, validate
@@ -29,6 +30,7 @@ from .write_queue import ControllerResult
 MAX_NAME = 249  # as in Kafka: with a partition's number it must fit into a file name
 MAX_PARTITIONS = 10_000  # as many as Kafka creates at once; more would block the controller for too long
 MAX_REPLICATION = 32_767  # an int16 in Kafka's protocol
+NO_DELETION = f"Topics cannot be deleted, because {DELETE_TOPICS} is false."
 _NAME = re.compile(r"[A-Za-z0-9._-]+", re.ASCII)
 
 
@@ -79,6 +81,8 @@ def delete(image: MetadataImage, request: DeleteTopic | DeleteTopics) -> AdminRe
 
     A topic's id is never used again, so a broker that still has its records knows that they can be deleted.
     """
+    if image.broker_config(DELETE_TOPICS) == "false":
+        raise AdminRequestRefused(ErrorCode.POLICY_VIOLATION, NO_DELETION)
     if isinstance(request, DeleteTopic):
         by_id = request.topic_id and not request.name
         topic_id = request.topic_id if by_id else topic_named(image, request.name).id
@@ -127,11 +131,15 @@ def create_internal(
     defaults = image.defaults
     assert defaults is not None, "the active controller fixes the defaults before anything else"
     topic_id = new_topic_id(image, ctx.random)
+    file = image.static_configs if wanted.name == GROUP_OFFSETS else {}
+    partitions = int(file.get("offsets.topic.num.partitions", wanted.partitions))
+    replication = int(file.get(OFFSETS_REPLICATION, defaults.replication))
+    segments = {"segment.bytes": file.get("offsets.topic.segment.bytes", wanted.configs["segment.bytes"])}
     try:
-        created = _placed(image, topic_id, range(wanted.partitions), defaults.replication, Creations(image))
+        created = _placed(image, topic_id, range(partitions), replication, Creations(image))
     except AdminRequestRefused as refused:
         return answer(refused.error, reason=refused.reason)
-    records = [TopicCreated(topic_id, wanted.name, {**wanted.configs, **(configs or {})}), *created]
+    records = [TopicCreated(topic_id, wanted.name, {**wanted.configs, **segments, **(configs or {})}), *created]
 
     def reply() -> Message:
         return InternalTopicCreated(message.id, ErrorCode.NONE, topic_id, image.controller)

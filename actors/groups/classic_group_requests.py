@@ -68,11 +68,13 @@ class ClassicGroupRequests:
 
     def __init__(self, shard: CoordinatorShard, settings: GroupCoordinatorSettings) -> None:
         self._shard = shard
-        self._settings = settings
+        self._settings = settings.sized(settings.classic_group_size)
         self._groups: dict[str, ClassicGroup] = {}
         self.sessions = MemberSessions()
         self._rounds: Deadlines[str] = Deadlines()  # until when all members must have joined, or sent SyncGroup
-        self._delayed: set[str] = set()  # new groups that wait for more members before the first rebalance
+        # New groups that wait for more members before the first rebalance: until when at most, and how many members
+        # they had when the present delay began.
+        self._delayed: dict[str, tuple[Millis, int]] = {}
         # Members that have not fetched their assignment of this generation.
         self._unsynced: dict[str, dict[str, None]] = {}
 
@@ -271,7 +273,7 @@ class ClassicGroupRequests:
         group.state = ClassicState.PREPARING
         self._rounds.set(group.name, Millis(ctx.now + (delay or group.rebalance_timeout_ms)))
         if delay:
-            self._delayed.add(group.name)
+            self._delayed[group.name] = (Millis(ctx.now + group.rebalance_timeout_ms), len(group.members))
 
     def _maybe_complete(self, group: ClassicGroup, ctx: Context) -> None:
         """Complete the first phase of the rebalance if all members have joined."""
@@ -283,7 +285,7 @@ class ClassicGroupRequests:
         joined.
         """
         self._rounds.drop(group.name)
-        self._delayed.discard(group.name)
+        self._delayed.pop(group.name, None)
         away = [name for name, member in group.members.items() if member.joining is None and not member.instance]
         self._remove(group, dict.fromkeys(away, "it did not rejoin in time"), ctx)
         group.pending_members.clear()
@@ -489,6 +491,11 @@ class ClassicGroupRequests:
         group = self._groups.get(name)
         if group is None:
             return
+        until, members = self._delayed.get(name, (ctx.now, 0))
+        if ctx.now < until and len(group.members) > members:  # as in Kafka, the delay repeats while members arrive
+            self._delayed[name] = (until, len(group.members))
+            self._rounds.set(name, Millis(min(until, ctx.now + self._settings.join_delay_ms)))
+            return
         if group.state is ClassicState.PREPARING:
             self._complete(group, ctx)
             self._tidy(group)
@@ -557,7 +564,7 @@ class ClassicGroupRequests:
         group = self._groups.pop(name, None)
         if group is not None:
             self._rounds.drop(name)
-            self._delayed.discard(name)
+            self._delayed.pop(name, None)
             self._unsynced.pop(name, None)
             for member in [*group.members, *group.pending_members]:
                 self._forget((name, member))

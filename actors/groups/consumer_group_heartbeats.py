@@ -100,8 +100,9 @@ class ConsumerGroupHeartbeats:
     """
 
     def __init__(self, shard: CoordinatorShard, settings: GroupCoordinatorSettings) -> None:
-        self.settings = settings
+        self.settings = settings.sized(settings.consumer_group_size)
         self.session_ms = settings.session_ms
+        self._heartbeat_ms = min(settings.session_ms // 3, settings.heartbeat_ms or settings.session_ms)
         self._shard = shard
         self._topics = shard.topics
         self.sessions = MemberSessions()
@@ -315,7 +316,7 @@ class ConsumerGroupHeartbeats:
             "",
             member=request.member,
             member_epoch=member.epoch,
-            heartbeat_ms=self.session_ms // 3,
+            heartbeat_ms=self._heartbeat_ms,
             session_ms=self.session_ms,
             assigned=grouped(member.assigned) if shown else None,
             topics=list(names_of(self._topics, member.assigned)) if shown else [],

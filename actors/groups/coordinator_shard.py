@@ -156,7 +156,7 @@ class GroupCoordinatorShard(Shard):
             check_committer(group, request)
         if self._order.late((request.group, request.member), request.sequence):
             return
-        decision = commit(group, sender, request, self.topics, ctx.wall)
+        decision = commit(group, sender, request, self.topics, ctx.wall, self.settings.offset_metadata_chars)
         if request.member:
             self.write(group.name, decision, ctx, None)
         else:

@@ -18,7 +18,6 @@ from ..errors import ErrorCode
 from ..kernel import Address, Millis
 from ..messages.envelope import Partition, TopicId
 from ..messages.offsets import (
-    MAX_OFFSET_METADATA,
     CommitOffsets,
     CommittedOffset,
     DeleteOffsets,
@@ -69,7 +68,9 @@ class Order:
 # --- Commit ---
 
 
-def commit(group: Group, sender: Address, request: CommitOffsets, topics: Topics, wall: Millis) -> CoordinatorResult:
+def commit(
+    group: Group, sender: Address, request: CommitOffsets, topics: Topics, wall: Millis, metadata_chars: int
+) -> CoordinatorResult:
     """Store the committed offsets of a group. The caller has checked that the sender may commit (`check_committer`)."""
     if len(request.offsets) > MAX_OFFSETS:
         reason = f"A commit has at most {MAX_OFFSETS} partitions, this one has {len(request.offsets)}."
@@ -79,7 +80,7 @@ def commit(group: Group, sender: Address, request: CommitOffsets, topics: Topics
     room = MAX_GROUP_OFFSETS - len(group.offsets)
     for new in request.offsets:
         partition = Partition(*new.partition)
-        outcome = _check_offset(new, partition, topics)
+        outcome = _check_offset(new, partition, topics, metadata_chars)
         if outcome is None and partition not in group.offsets:
             room -= 1
             if room < 0:
@@ -92,7 +93,7 @@ def commit(group: Group, sender: Address, request: CommitOffsets, topics: Topics
     return CoordinatorResult(entries, [(sender, OffsetsCommitted(request.id, ErrorCode.NONE, "", outcomes))])
 
 
-def _check_offset(new: NewOffset, partition: Partition, topics: Topics) -> OffsetOutcome | None:
+def _check_offset(new: NewOffset, partition: Partition, topics: Topics, metadata_chars: int) -> OffsetOutcome | None:
     if not topics.has(partition):
         known = topics.by_id.get(partition.topic)
         what = f"no topic with the id {partition.topic}" if known is None else f"no {known.name}-{partition.index}"
@@ -101,10 +102,8 @@ def _check_offset(new: NewOffset, partition: Partition, topics: Topics) -> Offse
     if new.offset < 0 and not new.may_be_negative:
         reason = f"{new.offset} cannot be the next offset of {name}: offsets begin at 0."
         return OffsetOutcome(partition, ErrorCode.OFFSET_OUT_OF_RANGE, reason)
-    if len(new.metadata) > MAX_OFFSET_METADATA:
-        reason = (
-            f"The metadata of an offset has at most {MAX_OFFSET_METADATA} characters, this has {len(new.metadata)}."
-        )
+    if len(new.metadata) > metadata_chars:
+        reason = f"The metadata of an offset has at most {metadata_chars} characters, this has {len(new.metadata)}."
         return OffsetOutcome(partition, ErrorCode.OFFSET_METADATA_TOO_LARGE, reason)
     return None
 

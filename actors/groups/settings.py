@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from ..messages.offsets import MAX_OFFSET_METADATA
+
 
 class GroupCoordinatorSettings(msgspec.Struct, frozen=True):
     """Settings of a group coordinator. Times are in milliseconds."""
@@ -22,3 +24,11 @@ class GroupCoordinatorSettings(msgspec.Struct, frozen=True):
     max_groups: int = 100_000  # per broker; they take about 150 MB of memory
     # Per group; with more, one assignment would take over 0.1 s and delay the broker's other work.
     max_members: int = 5_000
+    classic_group_size: int | None = None  # a lower limit than `max_members`, for groups of one protocol
+    consumer_group_size: int | None = None
+    heartbeat_ms: int | None = None  # between two heartbeats of a member, if that is less than a third of its session
+    offset_metadata_chars: int = MAX_OFFSET_METADATA
+
+    def sized(self, members: int | None) -> GroupCoordinatorSettings:
+        """Return the settings for groups that may have only so many members."""
+        return msgspec.structs.replace(self, max_members=min(self.max_members, members or self.max_members))

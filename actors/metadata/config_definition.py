@@ -15,6 +15,9 @@ LONG_MAX = (1 << 63) - 1
 INT_MAX = (1 << 31) - 1
 BOOLEAN = ("false", "true")
 
+QUOTED = 100
+"""Characters of a name or value in a refusal, which must fit into a string of Kafka's protocol."""
+
 
 class ConfigDefinition(msgspec.Struct, frozen=True):
     """The definition of a config: an integer from `low` to `high`, unless one of the later fields says otherwise."""
@@ -52,7 +55,7 @@ class ConfigDefinition(msgspec.Struct, frozen=True):
         if self.share:
             return "a number from 0 to 1"
         whole = f"a whole number from {self.low} to {self.high}"
-        return f"{whole}, or {self.default}" if int(self.default) < self.low else whole
+        return f"{whole}, or {self.default}" if self.default and int(self.default) < self.low else whole
 
     def parse(self, text: str) -> str | None:
         """Return the value in its stored form, or None if it is not valid."""
@@ -67,7 +70,11 @@ class ConfigDefinition(msgspec.Struct, frozen=True):
         if not re.fullmatch(r"[+-]?[0-9]{1,100}", text):
             return None
         number = int(text)
-        return str(number) if self.low <= number <= self.high or number == int(self.default) else None
+        return str(number) if self.low <= number <= self.high or str(number) == self.default else None
+
+    def refusal(self, text: str) -> str | None:
+        """Return a sentence that says why this value is not accepted; None if it is accepted."""
+        return f"{self.name} must be {self.expected}, not {text[:QUOTED]!r}." if self.parse(text) is None else None
 
     def _list(self, words: list[str]) -> str | None:
         if self.choices:

@@ -25,7 +25,8 @@ from msgspec.structs import replace
 from ...storage.disk.interface import DiskReader
 from ..kernel import Incarnation
 from ..messages.envelope import Partition, TopicId
-from .broker_configs import ALL_BROKERS, DEFINITIONS, topic_defaults
+from .broker_config_table import TABLE
+from .broker_configs import ALL_BROKERS, LIKE_KAFKA, topic_defaults
 from .elr_election import kept
 from .records import (
     BrokerDraining,
@@ -125,7 +126,12 @@ class MetadataImage:
             value = self.broker_configs.get(of, {}).get(name)
             if value is not None:
                 return value
-        return self.static_configs.get(name, DEFINITIONS[name].default)
+        return self.static_configs.get(name, TABLE[name].default)
+
+    @property
+    def like_kafka(self) -> bool:
+        """Whether this node keeps to the bounds and answers of Apache Kafka where its own differ."""
+        return LIKE_KAFKA in self.static_configs
 
     def min_insync(self, state: PartitionState) -> int:
         """Return the effective min.insync.replicas of a partition. During a reassignment, it is the same as before."""

@@ -15,15 +15,13 @@ from typing import Literal, cast
 
 import msgspec
 
-from .config_definition import BOOLEAN, INT_MAX, LONG_MAX, ConfigDefinition
+from .config_definition import BOOLEAN, INT_MAX, LONG_MAX, QUOTED, ConfigDefinition
 
 Durability = Literal["fsync", "os"]
 
 AFTER_MAX_MS = 3_600_000  # Kafka's default of message.timestamp.after.max.ms
 
-# A refusal must fit into a string of Kafka's protocol, whatever the request contains.
-_QUOTED = 100  # characters of a name or value
-_SENTENCES = 10
+_SENTENCES = 10  # a refusal must fit into a string of Kafka's protocol, whatever the request contains
 
 _COMMON = (
     ConfigDefinition(
@@ -177,6 +175,7 @@ _ONLY_STORED = (
 )
 
 DEFINITIONS = {each.name: each for each in sorted((*_COMMON, *_RARE, *_ONLY_STORED), key=lambda each: each.name)}
+WITHOUT_EFFECT = frozenset(each.name for each in _ONLY_STORED)
 _MAIN = {"compression.type", *(each.name for each in _COMMON)}
 
 
@@ -188,9 +187,9 @@ def validate(
     for name in sorted(configs):
         definition = definitions.get(name)
         if definition is None:
-            sentences.append(_unknown(name[:_QUOTED], definitions, kind))
-        elif definition.parse(configs[name]) is None:
-            sentences.append(f"{name} must be {definition.expected}, not {configs[name][:_QUOTED]!r}.")
+            sentences.append(_unknown(name[:QUOTED], definitions, kind))
+        elif refusal := definition.refusal(configs[name]):
+            sentences.append(refusal)
         if len(sentences) == _SENTENCES:
             break
     if not sentences and definitions is DEFINITIONS:
@@ -205,8 +204,8 @@ def _unknown(name: str, definitions: Mapping[str, ConfigDefinition], kind: str) 
     from difflib import get_close_matches
 
     close = get_close_matches(name, definitions, n=1)
-    advice = f"the most similar one is {close[0]}" if close else f"there are {', '.join(definitions)}"
-    return f"There is no {kind} config {name!r}; {advice}."
+    advice = f"The most similar one is {close[0]}" if close else f"`barnabas {kind} configs --all` lists the names"
+    return f"Unknown {kind} config name: {name}. {advice}."  # programs look for the first words, which are Kafka's
 
 
 def normalized(configs: Mapping[str, str], definitions: Mapping[str, ConfigDefinition] = DEFINITIONS) -> dict[str, str]:

@@ -28,12 +28,13 @@ from .settings import (
     ClusterConfig,
     ClusterOptions,
     Durability,
+    Like,
     NodeConfig,
     Timing,
     TopicDefaults,
 )
 from .shipped import CONFIGS
-from .toml_files import ConfigError, convert_toml, listed, parse_toml, read_toml, refuse
+from .toml_files import ConfigError, Problem, convert_toml, listed, parse_toml, read_toml, refuse
 from .units import without_unit
 
 __all__ = [
@@ -64,12 +65,12 @@ def default_config_path(name: str = "three-brokers") -> Path:
     return path
 
 
-def load(path: str | PathLike[str]) -> ClusterConfig:
-    """Read a cluster file. Raises ConfigError if the file cannot be used."""
-    return parse(read_toml(path, "a cluster file"), str(path))
+def load(path: str | PathLike[str], like: Like | None = None) -> ClusterConfig:
+    """Read a cluster file. `like` replaces that of the file. Raises ConfigError if the file cannot be used."""
+    return parse(read_toml(path, "a cluster file"), str(path), like)
 
 
-def parse(text: str, name: str = "cluster.toml") -> ClusterConfig:
+def parse(text: str, name: str = "cluster.toml", like: Like | None = None) -> ClusterConfig:
     """Read the text of a cluster file. Errors call the file `name`. Raises ConfigError if the text cannot be used."""
     document = parse_toml(name, text)
     settings = document.get("broker")
@@ -84,10 +85,28 @@ def parse(text: str, name: str = "cluster.toml") -> ClusterConfig:
     for table in document.values():
         if isinstance(table, dict):
             table.update({key: without_unit(key, value) for key, value in table.items() if isinstance(value, str)})
-    config = _completed(convert_toml(name, text, document, ClusterConfig), document)
+    options = document.setdefault("cluster", {})
+    if like is not None and isinstance(options, dict):
+        options["like"] = like
+    if document.get("broker") or (isinstance(options, dict) and options.get("like") == "kafka"):
+        config = _with_broker_table(name, text, document)
+    else:
+        config = convert_toml(name, text, document, ClusterConfig)
+    config = _completed(config, document)
     for problem in problems(config):
         refuse(name, text, problem)
     return config
+
+
+def _with_broker_table(name: str, text: str, document: dict[str, object]) -> ClusterConfig:
+    """Convert a document that needs the table of broker configs. Most commands do not import this table."""
+    from .broker_configs import BrokerConfigError, applied, take_from_document
+
+    try:
+        configs = take_from_document(document)
+        return applied(convert_toml(name, text, document, ClusterConfig), configs)
+    except BrokerConfigError as error:
+        refuse(name, text, Problem(("broker", error.name), str(error).removesuffix(".")))
 
 
 def local(brokers: int = 3, *, data: str = "barnabas-data", name: str = "barnabas") -> ClusterConfig:

@@ -5,62 +5,32 @@ Each function returns a configuration that is checked like a file, or raises Con
 
 import re
 from collections.abc import Mapping, Sequence
-from difflib import get_close_matches
 
-import msgspec
-from msgspec.structs import asdict, fields, replace
+from msgspec.structs import asdict, replace
 
+from ...actors.metadata.broker_config_table import TABLE
 from .addresses import Endpoint
+from .broker_configs import applied, with_like
 from .loading import configs_as_text
 from .rules import problems
-from .settings import BrokerSettings, ClusterConfig, Topic
-from .toml_files import ConfigError, convert_table, expected_value
+from .settings import ClusterConfig, Topic
+from .toml_files import ConfigError, convert_table
 
 Topics = Mapping[str, int | Mapping[str, object]] | Sequence[str]
 """Names with their partitions or with a table of [[topic]], or texts of the form NAME[:PARTITIONS[:REPLICAS]]."""
 
-_TOPIC_DEFAULTS = {
-    "default.replication.factor": "replication",
-    "log.retention.bytes": "retention_bytes",
-    "log.retention.ms": "retention_ms",
-    "log.roll.ms": "segment_ms",
-    "log.segment.bytes": "segment_bytes",
-    "message.max.bytes": "max_message_bytes",
-    "min.insync.replicas": "min_insync",
-    "num.partitions": "partitions",
-}
-
-BROKER_CONFIGS = {
-    **{name: ("topic_defaults", field) for name, field in _TOPIC_DEFAULTS.items()},
-    **{field.encode_name: ("broker", field.name) for field in fields(BrokerSettings)},
-    "group.consumer.session.timeout.ms": ("timing", "consumer_session_ms"),
-    "broker.session.timeout.ms": ("timing", "broker_session_ms"),
-    "replica.lag.time.max.ms": ("timing", "replica_lag_ms"),
-}
-"""Maps Kafka's name of a broker config to its table and field in the cluster file."""
-
-VARIABLES = {f"KAFKA_{name.upper().replace('.', '_')}": name for name in BROKER_CONFIGS}
-"""Maps the environment variables of Kafka's container images to these names."""
+VARIABLES = {f"KAFKA_{name.upper().replace('.', '_')}": name for name, row in TABLE.items() if not row.node}
+"""Maps the environment variables of Kafka's container images to the names of broker configs."""
 
 
 def with_broker_configs(config: ClusterConfig, configs: Mapping[str, object]) -> ClusterConfig:
     """Set broker configs by Kafka's names. Values may be text, as in `server.properties`."""
-    for name, given in configs.items():
-        if name not in BROKER_CONFIGS:
-            close = get_close_matches(str(name), BROKER_CONFIGS, n=1, cutoff=0.8)
-            advice = (
-                f"did you mean `{close[0]}`?" if close else f"expected one of: {', '.join(sorted(BROKER_CONFIGS))}."
-            )
-            raise ConfigError(f"unknown broker config `{name}`, {advice}")
-        table, key = BROKER_CONFIGS[name]
-        settings = getattr(config, table)
-        [kind] = (field.type for field in fields(settings) if field.name == key)
-        try:
-            value = msgspec.convert(given.strip() if isinstance(given, str) else given, kind, strict=False)
-        except (msgspec.ValidationError, UnicodeError):
-            raise ConfigError(f"`{name}` is {given!r}, expected {expected_value(kind)}.") from None
-        config = replace(config, **{table: replace(settings, **{key: value})})
-    return _checked(config)
+    return _checked(applied(config, configs))
+
+
+def like_kafka(config: ClusterConfig) -> ClusterConfig:
+    """Take the defaults and bounds of Apache Kafka."""
+    return _checked(with_like(config, "kafka"))
 
 
 def with_variables(config: ClusterConfig, environment: Mapping[str, object]) -> ClusterConfig:

@@ -6,7 +6,6 @@ Each rule reads a decoded configuration and yields its problems: the key, and on
 
 from collections.abc import Iterator
 
-from ...storage.limits import MAX_BATCH
 from .addresses import EXPECTED, Endpoint, parse_address
 from .settings import FREE_KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig, Workload
 from .toml_files import Problem
@@ -25,6 +24,7 @@ def problems(config: ClusterConfig) -> Iterator[Problem]:
     yield from _topics(config)
     yield from _listed_topics(config)
     yield from _patience(config)
+    yield from _broker_configs(config)
 
 
 def _addresses(config: ClusterConfig) -> Iterator[Problem]:
@@ -172,12 +172,6 @@ def _topics(config: ClusterConfig) -> Iterator[Problem]:
             f"`replication` in [topic_defaults] is {defaults.replication}, expected at most {brokers}, the number of "
             "brokers",
         )
-    if defaults.segment_bytes < min(defaults.max_message_bytes, MAX_BATCH):
-        yield Problem(
-            ("topic_defaults", "segment_bytes"),
-            f"`segment_bytes` in [topic_defaults] is {defaults.segment_bytes}, expected at least `max_message_bytes`, "
-            f"{defaults.max_message_bytes}",
-        )
 
 
 def _listed_topics(config: ClusterConfig) -> Iterator[Problem]:
@@ -229,6 +223,23 @@ def _patience(config: ClusterConfig) -> Iterator[Problem]:
             f"`fetch_wait_ms` in [timing] is {timing.fetch_wait_ms}, expected less than `election_timeout_min_ms`, "
             f"{timing.election_timeout_min_ms}, or an idle quorum never stops its elections",
         )
+
+
+def _broker_configs(config: ClusterConfig) -> Iterator[Problem]:
+    if not config.broker.given:
+        return
+    from ...actors.metadata.broker_config_table import TABLE
+    from .broker_configs import static_configs
+
+    values = static_configs(config) | config.broker.given
+    for low, high in (
+        ("group.min.session.timeout.ms", "group.max.session.timeout.ms"),
+        ("log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    ):
+        least, most = (int(values.get(name, TABLE[name].default)) for name in (low, high))
+        if least > most:
+            path = ("broker", high if high in config.broker.given else low)
+            yield Problem(path, f"`{low}` is {least}, expected at most `{high}`, {most}")
 
 
 def _first_given(config: ClusterConfig, *keys: str) -> str:

@@ -21,6 +21,7 @@ DAY_MS = 24 * 60 * 60 * 1000
 FREE_PORT = "tcp://127.0.0.1:0"
 FREE_KAFKA_PORT = "127.0.0.1:0"
 KAFKA_PORT = 9092  # Kafka's usual port: the default for brokers that other machines can reach
+CONNECTIONS = 1_000_000  # of one broker, at most: it has no more file descriptors
 NO_KAFKA_PORT = "none"  # in place of an address: the broker does not serve Kafka clients
 
 Durability = Literal["fsync", "os"]
@@ -28,6 +29,7 @@ Actor = Literal["controller", "broker", "producer", "consumer"]
 Restart = Literal["never", "always"]
 LinkKind = Literal["direct", "proxied"]
 Faults = Literal["refused", "allowed"]
+Like = Literal["barnabas", "kafka"]
 Level = Literal["newest", 1, 2]
 
 Flag = Annotated[bool, Meta(description="true or false")]
@@ -48,7 +50,7 @@ RequestBytes = Annotated[
     int, Meta(ge=1024, le=2**31 - 1, description="a whole number of bytes from 1024 to 2147483647")
 ]
 QueuedBytes = Annotated[int, Meta(ge=MIB, description="a whole number of bytes, at least 1048576")]
-Connections = Annotated[int, Meta(ge=1, le=1_000_000, description="a whole number from 1 to 1000000")]
+Connections = Annotated[int, Meta(ge=1, le=CONNECTIONS, description="a whole number from 1 to 1000000")]
 Actors = Annotated[
     tuple[Actor, ...],
     Meta(
@@ -86,6 +88,7 @@ class ClusterOptions(Struct, frozen=True, forbid_unknown_fields=True):
     faults: Faults = "refused"  # "allowed": `disk_and_clock` can simulate full disks and wrong clocks
     insecure: Flag = False  # whether nodes may listen where other machines reach them, without authentication
     level: Level = "newest"  # a number pins the cluster level: a start does not raise the level above it
+    like: Like = "barnabas"  # "kafka": the defaults and bounds of Apache Kafka, see `broker_configs.with_like`
 
 
 class TopicDefaults(Struct, frozen=True, forbid_unknown_fields=True):
@@ -132,7 +135,7 @@ class Timing(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class BrokerSettings(Struct, frozen=True, forbid_unknown_fields=True, rename=dotted):
-    """[broker]: how brokers work. All names are Kafka's, with dots. The last three can also change at run time."""
+    """[broker]: how brokers work. All names are Kafka's, with dots. The table may have any broker config of Kafka."""
 
     auto_create_topics_enable: Flag = True  # whether a Kafka client that asks for an unknown topic creates it
     socket_request_max_bytes: RequestBytes = MAX_BATCH  # the largest request that a broker reads
@@ -144,6 +147,7 @@ class BrokerSettings(Struct, frozen=True, forbid_unknown_fields=True, rename=dot
     producer_id_expiration_ms: Millis = DAY_MS  # a broker forgets a producer that writes nothing for so long
     log_cleaner_dedupe_buffer_size: QueuedBytes = DEFAULT_MAP_BYTES  # for the keys of the log that is compacted
     log_retention_check_interval_ms: LongMillis = 300_000  # no segment expires by age so soon after its last write
+    given: dict[str, str] = {}  # not a key of the file: the configs without a field, see `broker_configs`
 
 
 class Workload(Struct, frozen=True, forbid_unknown_fields=True):

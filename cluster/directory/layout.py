@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ...storage.disk.full_sync import full_sync
 from ..config.link_ports import LinkPorts
 from ..config.ports import asked_again
-from ..config.settings import ClusterConfig, Level, NodeConfig, Topic
+from ..config.settings import ClusterConfig, Level, Like, NodeConfig, Topic
 
 RUNTIME_FILE = "cluster.json"
 LOG_FILE = "node.log"
@@ -96,6 +96,8 @@ class _Outside(msgspec.Struct):
 
     pinned_level: Level = "newest"  # `level` of [cluster]
     topics: tuple[Topic, ...] = ()
+    like: Like = "barnabas"
+    broker_configs: dict[str, str] = {}  # `given` of [broker]
 
 
 def read_formatted(directory: Path) -> FormattedCluster | None:
@@ -118,7 +120,12 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
     if formatted.level != LEVEL:
         raise ClusterRefused(f"{path} has level {formatted.level}, this version knows {LEVEL}: use a newer version.")
     moved = str(directory.absolute())  # the user may have moved the whole directory
-    config = replace(formatted.config, topics=outside.topics)
+    config = replace(
+        formatted.config,
+        topics=outside.topics,
+        cluster=replace(formatted.config.cluster, like=outside.like),
+        broker=replace(formatted.config.broker, given=outside.broker_configs),
+    )
     return replace(formatted, config=config.with_data(moved).with_level(outside.pinned_level))
 
 
@@ -126,6 +133,8 @@ def write_formatted(formatted: FormattedCluster) -> None:
     """Write the runtime file of the cluster, `DATA/cluster.json`."""
     content = msgspec.to_builtins(formatted, str_keys=True)
     content["pinned_level"] = content["config"]["cluster"].pop("level")
+    content["like"] = content["config"]["cluster"].pop("like")
+    content["broker_configs"] = content["config"]["broker"].pop("given")
     content["topics"] = content["config"].pop("topic")
     data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)

@@ -15,7 +15,7 @@ from ...actors.event_feed import EventFeed
 from ...actors.groups.group_coordinator import GroupCoordinator
 from ...actors.groups.settings import GroupCoordinatorSettings
 from ...actors.kernel import Actor, Incarnation
-from ...actors.metadata.broker_configs import DEFINITIONS as BROKER_CONFIGS
+from ...actors.metadata.broker_config_table import TABLE
 from ...actors.node import Node
 from ...actors.quorum.raft import RaftConfig
 from ...actors.quorum.voters import Voter, VoterSet
@@ -25,7 +25,8 @@ from ...transport.kafka.limits import Limits
 from ...transport.kafka.listener_group import ListenerGroup
 from ...transport.kafka.metadata_view import MetadataView
 from ...transport.kafka.socket_listener import SocketListener
-from ..config.settings import BrokerSettings, ClusterConfig, NodeConfig, TopicDefaults, dotted
+from ..config.broker_configs import default_topic_configs, static_configs
+from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import is_copy
 from ..directory.process_status import boot_id
@@ -161,7 +162,8 @@ def controller_config(formatted: FormattedCluster, node: NodeConfig) -> Controll
         heartbeat_ms=config.timing.broadcast_heartbeat_ms,
         default_partitions=config.topic_defaults.partitions,
         default_replication=config.replication,
-        default_configs=topic_configs(config.topic_defaults, config.min_insync),
+        default_configs=default_topic_configs(config),
+        static_configs=static_configs(config),
         first_level=config.level,
         wanted_level=min(config.level, formatted.wanted_level),
     )
@@ -182,29 +184,25 @@ def broker_config(formatted: FormattedCluster, node: NodeConfig, boot: str) -> B
         lease_ms=config.timing.broker_lease_ms,
         replica_lag_ms=config.timing.replica_lag_ms,
         fetch_wait_ms=config.timing.fetch_wait_ms,
-        static_configs=static_configs(config.broker),
+        static_configs=static_configs(config),
     )
 
 
-def static_configs(settings: BrokerSettings) -> dict[str, str]:
-    """The settings in the cluster file that may be altered while brokers run."""
-    values = {dotted(field): str(getattr(settings, field)) for field in settings.__struct_fields__}
-    return {name: value for name, value in values.items() if name in BROKER_CONFIGS}
-
-
 def group_settings(formatted: FormattedCluster) -> GroupCoordinatorSettings:
-    timing = formatted.config.timing
-    return GroupCoordinatorSettings(session_ms=timing.consumer_session_ms, grace_ms=timing.consumer_grace_ms)
+    timing, configs = formatted.config.timing, static_configs(formatted.config)
 
+    def number(name: str) -> int:
+        return int(configs.get(name) or TABLE[name].default or 0)
 
-def topic_configs(defaults: TopicDefaults, min_insync: int) -> dict[str, str]:
-    """Return the defaults of new topics under Kafka's config names."""
-    return {
-        "durability": defaults.durability,
-        "max.message.bytes": str(defaults.max_message_bytes),
-        "min.insync.replicas": str(min_insync),
-        "retention.bytes": str(defaults.retention_bytes),
-        "retention.ms": str(defaults.retention_ms),
-        "segment.bytes": str(defaults.segment_bytes),
-        "segment.ms": str(defaults.segment_ms),
-    }
+    return GroupCoordinatorSettings(
+        session_ms=timing.consumer_session_ms,
+        grace_ms=timing.consumer_grace_ms,
+        heartbeat_ms=number("group.consumer.heartbeat.interval.ms") or None,
+        min_session_ms=number("group.min.session.timeout.ms"),
+        max_session_ms=number("group.max.session.timeout.ms"),
+        join_delay_ms=number("group.initial.rebalance.delay.ms"),
+        retention_ms=number("offsets.retention.minutes") * 60_000,
+        classic_group_size=number("group.max.size"),
+        consumer_group_size=number("group.consumer.max.size"),
+        offset_metadata_chars=number("offset.metadata.max.bytes"),
+    )

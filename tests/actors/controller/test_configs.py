@@ -83,7 +83,7 @@ def test_the_older_way_replaces_all_that_was_set() -> None:
     ("change", "error", "words"),
     [
         ("set retention.ms week", ErrorCode.INVALID_CONFIG, "whole number from -1"),
-        ("set retention.hours 1", ErrorCode.INVALID_CONFIG, "no topic config 'retention.hours'"),
+        ("set retention.hours 1", ErrorCode.INVALID_CONFIG, "Unknown topic config name: retention.hours."),
         ("set durability os", ErrorCode.INVALID_CONFIG, "cannot be altered"),
         ("append retention.ms 1", ErrorCode.INVALID_CONFIG, "is not a list"),
         ("append cleanup.policy keep", ErrorCode.INVALID_CONFIG, "a list of compact and delete"),
@@ -105,7 +105,7 @@ def test_what_cannot_be_is_refused_in_words() -> None:
     assert "no broker '9'; there are 1, 2, 3" in scene.alter_broker("9", "set x y").reason
     assert "no broker 'x'" in scene.alter_broker("x", "set x y").reason
     assert "applies to all brokers" in scene.alter_broker("1", "set log.retention.ms 5").reason
-    assert "no broker config 'x'" in scene.alter_broker("1", "set x y").reason
+    assert "Unknown broker config name: x." in scene.alter_broker("1", "set x y").reason
     scene.internal("__consumer_offsets")
     assert "internal" in scene.alter("set cleanup.policy delete", topic="__consumer_offsets").reason
     assert scene.alter("set segment.bytes 2000000", topic="__consumer_offsets").error is ErrorCode.NONE
@@ -181,7 +181,7 @@ def test_every_default_of_brokers_is_legal_and_every_config_is_described() -> No
     definitions = broker_configs.DEFINITIONS
     assert validate({name: one.default for name, one in definitions.items()}, definitions, "broker") == []
     [picture] = describe_configs(scene.image, DescribeConfigs(1, [ConfigResource("broker", "1")])).resources
-    assert {*definitions} <= {entry.name for entry in picture.entries}
+    assert {name for name, row in definitions.items() if not row.internal} <= {entry.name for entry in picture.entries}
     assert all(entry.doc for entry in picture.entries)
     assert [entry.name for entry in picture.entries] == sorted(entry.name for entry in picture.entries)
 

@@ -11,7 +11,7 @@ import pytest
 from barnabas.actors.controller.configs import topic_entries
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.admin import AlterConfigs, ConfigChange, CreateTopic, DeleteTopic
-from barnabas.actors.metadata.broker_configs import TOPIC_NAMES
+from barnabas.actors.metadata.broker_config_table import TOPIC_NAMES
 from barnabas.actors.metadata.topic_configs import DEFINITIONS
 from support.administered import CLIENT, Administered
 from support.worlds.cluster_world import Cluster, lost

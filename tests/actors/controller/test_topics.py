@@ -36,7 +36,7 @@ def test_a_topic_without_figures_takes_the_defaults() -> None:
         (CreateTopic(1, CLIENT, "t", 10_001), ErrorCode.INVALID_PARTITIONS, "10000"),
         (CreateTopic(1, CLIENT, "t", 1, 0), ErrorCode.INVALID_REPLICATION_FACTOR, "not 0"),
         (CreateTopic(1, CLIENT, "t", 1, 4), ErrorCode.INVALID_REPLICATION_FACTOR, "3 brokers are registered"),
-        (CreateTopic(1, CLIENT, "t", 1, 1, {"a": "b"}), ErrorCode.INVALID_CONFIG, "no topic config 'a'"),
+        (CreateTopic(1, CLIENT, "t", 1, 1, {"a": "b"}), ErrorCode.INVALID_CONFIG, "Unknown topic config name: a."),
         (CreateTopic(1, CLIENT, "t", 1, assignments=[[1]]), ErrorCode.INVALID_REQUEST, "assigns the replicas"),
         (CreateTopic(1, CLIENT, "t", assignments=[[1], []]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "at least one"),
         (CreateTopic(1, CLIENT, "t", assignments=[[1, 1]]), ErrorCode.INVALID_REPLICA_ASSIGNMENT, "twice"),

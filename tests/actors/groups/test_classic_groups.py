@@ -124,7 +124,9 @@ def test_a_new_group_may_wait_for_more_members() -> None:
     assert first.join() is None
     scene.sleep(300)
     assert second.join() is None
-    scene.sleep(200)
+    scene.sleep(600)
+    assert first.joined() is None, "a member has arrived, so the delay repeats"
+    scene.sleep(100)
     assert first.joined() is not None and second.joined() is not None
     assert first.generation == second.generation == 1
 

@@ -13,7 +13,7 @@ def test_every_default_is_itself_legal() -> None:
 
 def test_an_unknown_config_is_refused_with_the_most_similar_name() -> None:
     [sentence] = validate({"retention.hours": "1"})
-    assert "'retention.hours'" in sentence
+    assert "Unknown topic config name: retention.hours." in sentence
     assert "retention.ms" in sentence
 
 

@@ -92,7 +92,7 @@ def test_a_topic_is_altered_and_says_where_each_config_comes_from(admin: Admin, 
         (
             ["topic", "alter", "refused", "--config", "x=1"],
             1,
-            "there is no topic config 'x'; there are cleanup",
+            "unknown topic config name: x.",
         ),
         (["topic", "alter", "refused", "--config", "durability=os"], 1, "durability is chosen when a topic is created"),
         (["topic", "alter", "refused", "--partitions", "1"], 1, "topic 'refused' has 1 partition already: ask for"),

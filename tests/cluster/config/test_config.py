@@ -162,7 +162,7 @@ def test_three_brokers_explains_every_option_with_its_default() -> None:
         for table in (config.cluster, config.topic_defaults, config.broker, config.timing, config.nodes[0])
         for field in msgspec.structs.fields(table)
     }
-    assert explained == options
+    assert explained == options - {"given"}
     assert config == msgspec.structs.replace(
         local(3, name="three-brokers"), topic_defaults=TopicDefaults(replication=3)
     )
@@ -228,7 +228,7 @@ REFUSALS = {
     "a_strange_key_is_answered_with_those_there_are": (
         "[cluster]\nzookeeper = 'here'\n" + ONE_NODE,
         "c.toml, line 2: unknown key `zookeeper` in [cluster], expected one of: `data`, `faults`, `insecure`, "
-        "`level`, `links`, `name`, `restart`.",
+        "`level`, `like`, `links`, `name`, `restart`.",
     ),
     "a_misspelt_table_is_answered_with_the_right_one": (
         ONE_NODE + "[timings]\n",
@@ -291,7 +291,7 @@ REFUSALS = {
     # Kafka's clients
     "a_misspelt_name_of_kafkas_is_answered_with_the_right_one": (
         "[broker]\nauto.create.topic.enable = false\n" + ONE_NODE,
-        "c.toml, line 2: unknown key `auto.create.topic.enable` in [broker], did you mean `auto.create.topics.enable`?",
+        "c.toml, line 2: unknown broker config `auto.create.topic.enable`, did you mean `auto.create.topics.enable`?",
     ),
     "a_quoted_name_of_kafkas_has_its_line_too": (
         '[broker]\n"fetch.max.bytes" = 4096\n"max.connections" = 0\n' + ONE_NODE,
@@ -399,11 +399,6 @@ REFUSALS = {
     "more_copies_than_brokers": (
         "[topic_defaults]\nreplication = 2\n" + ONE_NODE,
         "c.toml, line 2: `replication` in [topic_defaults] is 2, expected at most 1, the number of brokers.",
-    ),
-    "a_segment_smaller_than_a_message": (
-        "[topic_defaults]\nsegment_bytes = 1048576\n" + ONE_NODE,
-        "c.toml, line 2: `segment_bytes` in [topic_defaults] is 1048576, expected at least `max_message_bytes`, "
-        "1048588.",
     ),
     "a_session_that_one_heartbeat_fills": (
         "[timing]\nbroker_heartbeat_ms = 3000\n" + ONE_NODE,

@@ -7,8 +7,9 @@ import pytest
 from hypothesis import given, seed
 from hypothesis import strategies as st
 
+from barnabas.actors.metadata.broker_config_table import TABLE
 from barnabas.cluster.config.loading import ClusterConfig, ConfigError, local
-from barnabas.cluster.config.overrides import BROKER_CONFIGS, with_broker_configs, with_kafka_ports
+from barnabas.cluster.config.overrides import with_broker_configs, with_kafka_ports
 
 
 def test_broker_configs_are_text_or_python_values():
@@ -24,7 +25,7 @@ def test_broker_configs_are_text_or_python_values():
     [
         ({"num.partitions": "0"}, "`num.partitions` is '0', expected a whole number from 1"),
         ({"default.replication.factor": 4}, "is 4, expected at most 3"),
-        ({"zookeeper.connect": ""}, "unknown broker config `zookeeper.connect`, expected one of: auto"),
+        ({"colour": ""}, "unknown broker config `colour`, expected a name that Apache Kafka has"),
     ],
 )
 def test_a_wrong_broker_config_is_refused(configs, sentence):
@@ -33,7 +34,7 @@ def test_a_wrong_broker_config_is_refused(configs, sentence):
 
 
 @seed(1)
-@given(st.sampled_from(sorted(BROKER_CONFIGS)), st.text() | st.integers() | st.integers().map(str) | st.floats())
+@given(st.sampled_from(sorted(TABLE)), st.text() | st.integers() | st.integers().map(str) | st.floats())
 def test_a_value_is_refused_or_gives_a_configuration_that_nodes_can_read(name, value):
     with suppress(ConfigError):
         config = with_broker_configs(local(), {name: value})

@@ -1,8 +1,6 @@
 """DescribeConfigs, AlterConfigs and IncrementalAlterConfigs: the configs of topics and brokers.
 
-`actors/controller/configs.py` has the names, types, sources and rules of the configs, which are Kafka's. This module
-adds the settings of the Kafka listener, which a broker reads from the cluster file. Clients can read them but not
-change them.
+`actors/controller/configs.py` has the names, types, sources and rules of the configs, which are Kafka's.
 """
 
 from __future__ import annotations
@@ -13,6 +11,7 @@ from functools import partial
 
 from ....actors.clients.commands import AlterCluster, ClientCommand
 from ....actors.controller.configs import describe_configs as describe
+from ....actors.controller.configs import fixed_at_start
 from ....actors.controller.topics import name_problem
 from ....actors.errors import ErrorCode
 from ....actors.messages.admin import (
@@ -24,11 +23,10 @@ from ....actors.messages.admin import (
     ConfigOperation,
     ConfigResource,
     ConfigSource,
-    ConfigSynonym,
     DescribeConfigs,
 )
+from ....actors.metadata.broker_config_table import TABLE
 from ..gateway import CommandOutcome, forward
-from ..limits import Limits
 from ..messages import alter_configs as old
 from ..messages import incremental_alter_configs as new
 from ..messages.alter_configs import AlterConfigsRequest, AlterConfigsResponse
@@ -48,30 +46,9 @@ TIMEOUT_MS = 30_000
 """The timeout of these requests, which have no timeout field."""
 
 KINDS: dict[int, ConfigKind] = {2: "topic", 4: "broker"}
-TYPES = {"boolean": 1, "string": 2, "int": 3, "short": 4, "long": 5, "double": 6, "list": 7}
+TYPES = {"boolean": 1, "string": 2, "int": 3, "short": 4, "long": 5, "double": 6, "list": 7, "class": 8, "password": 9}
 OPERATIONS: tuple[ConfigOperation, ...] = ("set", "delete", "append", "subtract")
 TYPES_FROM = 3  # the first version of DescribeConfigs that returns types and documentation
-
-LISTENER_CONFIGS = {  # the settings of the listener: name -> type and documentation
-    "auto.create.topics.enable": (
-        "boolean",
-        "Whether the cluster creates a topic when a Kafka client asks for its metadata.",
-    ),
-    "connections.max.idle.ms": (
-        "long",
-        "A Kafka client without a request for this long loses its connection, in milliseconds.",
-    ),
-    "fetch.max.bytes": ("int", "The largest size of the records in one answer to a Kafka client, in bytes."),
-    "max.connections": ("int", "The largest number of connections of Kafka clients to one broker."),
-    "queued.max.request.bytes": ("long", "The largest size of requests that wait at one broker, in bytes."),
-    "queued.max.response.bytes": (
-        "long",
-        "The largest size of replies that Kafka clients have not read, at one broker, in bytes.",
-    ),
-    "socket.request.max.bytes": ("int", "The largest request of a Kafka client, in bytes."),
-}
-
-_DEFAULTS = Limits()
 
 
 async def describe_configs(request: DescribeConfigsRequest, context: RequestContext) -> DescribeConfigsResponse:
@@ -100,46 +77,22 @@ def _described(
         result.error_code, result.error_message = description.error, description.reason
         return result
     entries = list(description.entries)
-    if kind == "broker" and wanted.resource_name:
-        entries += [
-            entry
-            for entry in _listener_configs(context, int(wanted.resource_name))
-            if keys is None or entry.name in keys
-        ]
-    elif kind == "broker":  # the resource of all brokers has only what was set on it
+    if kind == "broker" and not wanted.resource_name:  # the resource of all brokers has only what was set on it
         entries = [entry for entry in entries if entry.source == ConfigSource.CLUSTER]
     result.configs = [_config(entry, request, context.version) for entry in sorted(entries, key=lambda e: e.name)]
     return result
 
 
-def _listener_configs(context: RequestContext, broker: int) -> list[ConfigEntry]:
-    """Return the listener's settings from the cluster file, and the advertised addresses of a broker."""
-    entries = []
-    for name, (kind, doc) in LISTENER_CONFIGS.items():
-        field = name.replace(".", "_")
-        value, default = _text(getattr(context.listener.limits, field)), _text(getattr(_DEFAULTS, field))
-        entries.append(_read_only_entry(name, value, default, kind, doc))
-    view = context.view
-    state = view.image.brokers.get(broker)
-    advertised = "" if state is None else ",".join(f"{name}://{place}" for name, place in state.listeners.items())
-    doc = "The addresses that this broker gives to Kafka clients."
-    return [*entries, _read_only_entry("advertised.listeners", advertised, "", "string", doc)]
-
-
-def _read_only_entry(name: str, value: str, default: str, kind: str, doc: str) -> ConfigEntry:
-    source = ConfigSource.DEFAULT if value == default else ConfigSource.FILE
-    synonyms = [ConfigSynonym(name, value, source)]
-    if source is ConfigSource.FILE and default:
-        synonyms.append(ConfigSynonym(name, default, ConfigSource.DEFAULT))
-    return ConfigEntry(name, value, default, source, kind, doc, read_only=True, synonyms=synonyms)
-
-
-def _text(value: bool | int) -> str:
-    return str(value).lower()
-
-
 def _config(entry: ConfigEntry, request: DescribeConfigsRequest, version: int) -> DescribeConfigsResourceResult:
     result = DescribeConfigsResourceResult(entry.name, entry.value, entry.read_only, entry.source)
+    if (
+        not entry.value
+        and entry.name in TABLE
+        and TABLE[entry.name].kafka_default is None
+        and not TABLE[entry.name].default
+    ):
+        result.value = None
+    result.is_sensitive = entry.type == "password"
     if request.include_synonyms:
         result.synonyms = [DescribeConfigsSynonym(s.name, s.value, s.source) for s in entry.synonyms]
     if version >= TYPES_FROM:
@@ -204,15 +157,8 @@ class _ResourceChanges:
             return (ErrorCode.INVALID_TOPIC_EXCEPTION if self.name else ErrorCode.INVALID_REQUEST), problem
         if self.impossible:
             return ErrorCode.INVALID_REQUEST, "A config is set to a value, or deleted, appended to or subtracted from."
-        fixed = next(
-            (change.name for change in self.changes if change.name in LISTENER_CONFIGS and self.kind == 4), None
-        )
-        if fixed is not None:
-            return (
-                ErrorCode.INVALID_REQUEST,
-                f"{fixed} is read from the cluster file when a broker starts: change it there.",
-            )
-        return None
+        fixed = fixed_at_start(self.changes) if KINDS[self.kind] == "broker" else None
+        return None if fixed is None else (ErrorCode.INVALID_REQUEST, fixed)
 
 
 def _set(config: old.AlterableConfig) -> ConfigChange | None:

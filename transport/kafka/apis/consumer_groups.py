@@ -23,6 +23,8 @@ from ..request_context import GROUPS, RequestContext
 from .classic_groups import ANY_TERM
 from .group_admin import is_missing
 
+PROTOCOLS = "group.coordinator.rebalance.protocols"
+
 OWN_ID_FROM = 1
 """The first version of ConsumerGroupHeartbeat in which the client chooses its member id (KIP-1082)."""
 
@@ -34,6 +36,9 @@ CONSUMER_MEMBER = 1
 async def consumer_group_heartbeat(
     request: ConsumerGroupHeartbeatRequest, context: RequestContext
 ) -> ConsumerGroupHeartbeatResponse:
+    if "consumer" not in context.view.image.broker_config(PROTOCOLS).split(","):
+        reason = f"The group protocol consumer is not in {PROTOCOLS} of the brokers."
+        return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.UNSUPPORTED_VERSION, error_message=reason)
     problem = _problem(request, context.version)
     if problem is not None:
         return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=problem)

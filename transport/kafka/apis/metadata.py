@@ -54,9 +54,6 @@ BROKERS, CONTROLLERS = 1, 2
 CREATED_AT_ONCE = 50
 """The number of topics that one request may create. The others get LEADER_NOT_AVAILABLE, and the client asks again."""
 
-PARTITIONS_AT_ONCE = 2_000
-"""The most partitions in one DescribeTopicPartitions response, as in Kafka. The client continues after the last one."""
-
 CREATION_MS = 1_000
 """The time that a response waits for the leaders of a new topic."""
 
@@ -206,7 +203,9 @@ async def describe_topic_partitions(
             return DescribeTopicPartitionsResponse(topics=refused)
         names = [name for name in names if name >= cursor.topic_name]
         start = start if names[:1] == [cursor.topic_name] else 0
-    left = min(max(1, request.response_partition_limit), PARTITIONS_AT_ONCE)
+    left = min(
+        max(1, request.response_partition_limit), int(view.image.broker_config("max.request.partition.size.limit"))
+    )
     topics: list[DescribeTopicPartitionsResponseTopic] = []
     following: CursorResponse | None = None
     for name in names:

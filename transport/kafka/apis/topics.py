@@ -7,9 +7,11 @@ from functools import partial
 
 from ....actors.clients.commands import AlterCluster, ClientCommand, Failure, Why
 from ....actors.controller.configs import topic_entries
+from ....actors.controller.topics import NO_DELETION
 from ....actors.errors import ErrorCode
 from ....actors.messages.admin import AdminDone, CreateTopic, DeleteTopic, DeleteTopics
 from ....actors.messages.envelope import TopicId
+from ....actors.metadata.broker_configs import DELETE_TOPICS
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ..gateway import CommandOutcome, forward
 from ..messages.create_topics import (
@@ -33,6 +35,9 @@ DELETED_AT_ONCE = 250
 """Topics in one decision of the controller. Each decision waits for a flush on a majority of the controllers."""
 
 NAMED_TWICE = ErrorCode.INVALID_REQUEST, "The topic is named twice in the request."
+
+TOPIC_DELETION_DISABLED = 73
+"""The error code of Kafka since version 3 of DeleteTopics. It never passes between nodes."""
 
 _UNKNOWN = (Why.TIMED_OUT, Why.UNKNOWN_OUTCOME, Why.NO_BROKERS)
 
@@ -114,6 +119,11 @@ async def delete_topics(request: DeleteTopicsRequest, context: RequestContext) -
     """Delete topics by name, or since version 6 also by id. The response repeats the id of the request."""
     view = context.view
     results = _to_delete(request, view)
+    if view.image.broker_config(DELETE_TOPICS) == "false":
+        error = TOPIC_DELETION_DISABLED if context.version >= 3 else ErrorCode.INVALID_REQUEST
+        return DeleteTopicsResponse(
+            responses=[DeletableTopicResult(r.name, r.topic_id, error, NO_DELETION) for r in results]
+        )
     dropping = [result for result in results if not result.error_code]
     outcomes = await _delete([result.name or "" for result in dropping], request.timeout_ms, context)
     for result, outcome in zip(dropping, outcomes, strict=True):
