@@ -34,7 +34,9 @@ def register(commands: Commands) -> None:
     dashboard.add_argument(
         "--view", choices=("partitions", "brokers", "groups", "events"), help="the view in the picture"
     )
-    dashboard.add_argument("--filter", metavar="TEXT", help="show only names that contain this text")
+    dashboard.add_argument(
+        "--filter", metavar="TEXT", help="show only names with this text; `__` shows internal topics"
+    )
     add_cluster(dashboard)
     dashboard.set_defaults(run=run_dashboard)
 

@@ -24,6 +24,7 @@ class ViewState(msgspec.Struct, frozen=True):
 
     view: str = "partitions"
     filter: str = ""
+    internal: bool = False  # whether the user has asked for internal topics
     typing: bool = False  # whether the user is typing the filter
     paused: bool = False  # whether the screen is frozen
     scroll: int = 0  # rows of the view that are scrolled out at the top
@@ -31,6 +32,11 @@ class ViewState(msgspec.Struct, frozen=True):
     help: bool = False
     message: str = ""  # the result of the last key, for the last line
     over: bool = False  # whether the user wants to quit
+
+    @property
+    def shows_internal(self) -> bool:
+        """Whether internal topics are shown. A filter that begins like their names asks for them too."""
+        return self.internal or self.filter.startswith("__")
 
 
 class Action(NamedTuple):
@@ -105,6 +111,8 @@ def _look(state: ViewState, key: str, rows: int) -> ViewState:
             return replace(state, help=True)
         case "tab":
             return replace(state, view=VIEWS[(VIEWS.index(state.view) + 1) % len(VIEWS)], scroll=0)
+        case "i":
+            return replace(state, internal=not state.internal, scroll=0)
         case "/":
             return replace(state, typing=True)
         case "escape":

@@ -31,7 +31,7 @@ from ...actors.clients.observer import (
 from ...actors.messages.describe_cluster import BrokerDescription, Described, PartitionDescription
 from ...actors.messages.envelope import Partition
 from ...actors.messages.metrics import Measured, ReplicaMeasure
-from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
+from ...actors.metadata.internal_topics import GROUP_OFFSETS, INTERNAL_TOPICS, partition_of
 from ...cluster.directory.event_file import RecordedEvent, decoded
 from ...cluster.directory.process_usage import DEAD, ProcessUsage
 from ...cluster.event_summary import EventSummary, summarize
@@ -42,6 +42,7 @@ from .rates import RateHistory
 EVENTS_KEPT = 2_000
 STORY_EVENTS = 400  # events that the summary uses
 SILENT_MS = 1_500  # a broker that gets five requests per second has not answered for this long
+FAILED = (DEAD, "paused", "gone", "silent")  # states of a node
 
 
 class NodeAddress(NamedTuple):
@@ -77,6 +78,7 @@ class PartitionView:
         self.partition = partition
         self.topic = topic
         self.name = f"{topic}-{partition.index}"
+        self.internal = topic in INTERNAL_TOPICS
         self.replicas: Sequence[int] = ()
         self.isr: Sequence[int] = ()
         self.elr: Sequence[int] = ()
@@ -115,6 +117,14 @@ class Trouble(NamedTuple):
     below_minimum: int  # fewer in-sync replicas than acks=all needs
     under_replicated: int
 
+    @classmethod
+    def of(cls, views: Sequence[PartitionView]) -> Trouble:
+        return cls(
+            sum(view.leader < 0 for view in views),
+            sum(len(view.isr) < view.min_insync for view in views),
+            sum(len(view.isr) < len(view.replicas) for view in views),
+        )
+
 
 class ClusterModel:
     """The state of the cluster; see the description of this module."""
@@ -140,10 +150,10 @@ class ClusterModel:
         self._early: dict[Partition, dict[int, ReplicaMeasure]] = {}
         self._active: dict[Partition, None] = {}  # partitions with traffic in the stored history
         self._order: list[PartitionView] | None = []  # None: must be sorted again
-        self._trouble = Trouble(0, 0, 0)
+        self._troubles = dict.fromkeys((False, True), Trouble(0, 0, 0))  # without and with internal topics
         self._leaders: Counter[int] = Counter()
         self._ticked = -1  # the time of the last tick
-        self._story: list[EventSummary] | None = []  # None: must be summarized again
+        self._stories: dict[bool, list[EventSummary]] = {}  # without and with internal topics, once summarized
 
     # --- Inputs ---
 
@@ -228,8 +238,7 @@ class ClusterModel:
     @property
     def no_majority_ms(self) -> int:
         """How long the cluster has had no majority of its controllers, if every broker that answers says so. Else 0."""
-        silent = (DEAD, "paused", "gone", "silent")
-        reports = [node.measured for node in self.nodes.values() if node.measured and node.state not in silent]
+        reports = [node.measured for node in self.nodes.values() if node.measured and node.state not in FAILED]
         return min((0 if one.majority_lost_at < 0 else one.wall - one.majority_lost_at for one in reports), default=0)
 
     @property
@@ -237,11 +246,10 @@ class ClusterModel:
         """Whether all nodes are on this machine and none of them runs."""
         return bool(self.nodes) and all(node.state == DEAD for node in self.nodes.values())
 
-    @property
-    def trouble(self) -> Trouble:
-        """Count the partitions with problems."""
+    def trouble(self, *, internal: bool) -> Trouble:
+        """Count the partitions with problems, with or without those of internal topics."""
         self._arrange()
-        return self._trouble
+        return self._troubles[internal]
 
     @property
     def by_health(self) -> list[PartitionView]:
@@ -261,19 +269,29 @@ class ClusterModel:
         index = partition_of(group, len(logs))
         return next(view.leader for view in logs if view.partition.index == index)
 
+    def story(self, *, internal: bool) -> list[EventSummary]:
+        """Return the newest events as sentences, with or without those about internal topics."""
+        if internal not in self._stories:
+            told = [event for event in self.events if _is_news(event) and (internal or not _is_internal(event))]
+            self._stories[internal] = summarize(told[-STORY_EVENTS:])
+        return self._stories[internal]
+
     @property
-    def story(self) -> list[EventSummary]:
-        """Return the newest events as sentences."""
-        if self._story is None:
-            self._story = summarize(self.events[-STORY_EVENTS:])
-        return self._story
+    def failed_nodes(self) -> list[NodeView]:
+        """The brokers and controllers that are dead or do not answer."""
+        return [node for node in self.nodes.values() if node.state in FAILED and not node.seat.is_client]
+
+    def last_fencing(self, broker: int) -> RecordedEvent | None:
+        """Return the newest event that says why this broker is fenced, or None if it is not."""
+        if broker not in self.brokers or not self.brokers[broker].fenced:
+            return None
+        fencings = (event for event in reversed(self.events) if event.event == "BrokerFencedEvent")
+        return next((event for event in fencings if event.fields.get("broker") == broker), None)
 
     def _arrange(self) -> list[PartitionView]:
         if self._order is None:
             views = list(self.partitions.values())
-            healths = [view.health for view in views]
-            below = sum(len(view.isr) < view.min_insync for view in views)
-            self._trouble = Trouble(healths.count(0), below, sum(len(view.isr) < len(view.replicas) for view in views))
+            self._troubles = {False: Trouble.of([view for view in views if not view.internal]), True: Trouble.of(views)}
             self._order = sorted(views, key=lambda view: view.health)
             self._leaders = Counter(view.leader for view in views)
         return self._order
@@ -358,7 +376,7 @@ class ClusterModel:
             else:
                 insort(self.events, event, key=lambda known: known.ms)
         del self.events[:-EVENTS_KEPT]
-        self._story = None
+        self._stories = {}
         self.version += 1
 
     def _counted(self, fact: MetricsReported) -> None:
@@ -422,6 +440,16 @@ class ClusterModel:
         if broker is None:
             return "unknown"
         return "stopping" if broker.stopping else "fenced" if broker.fenced else "serving"
+
+
+def _is_news(event: RecordedEvent) -> bool:
+    """A broker that becomes a leader only follows the controller's decision, which has an event of its own."""
+    return event.event != "BecameLeader"
+
+
+def _is_internal(event: RecordedEvent) -> bool:
+    partition, name = str(event.fields.get("partition", "")), str(event.fields.get("name", ""))
+    return (partition.rpartition("-")[0] or name) in INTERNAL_TOPICS
 
 
 def _take(view: PartitionView, told: PartitionDescription, at: int) -> None:

@@ -43,17 +43,19 @@ def length(line: Line) -> int:
 
 
 def cut(line: Line, width: int) -> Line:
-    """Cut a line to this width."""
+    """Cut a line to this width after a whole word, and show the cut by an ellipsis."""
     if length(line) <= width:
         return line
+    whole = "".join(text for text, _ in line)
+    cut_text = bool(whole[width:].strip())
+    left = len(whole[: whole.rfind(" ", 0, width - 1) + 1].rstrip()) if cut_text else width
     kept: list[Span] = []
-    left = width
     for text, style in line:
         if left <= 0:
             break
         kept.append((text[:left], style))
         left -= len(text)
-    return tuple(kept)
+    return (*kept, (" …", "dim")) if cut_text else tuple(kept)
 
 
 class Screen:

@@ -6,10 +6,11 @@ header and rows, as lines. The view decides which rows are visible.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Generic, NamedTuple, TypeVar
 
 from .groups import GroupView, MemberView
+from .keys import ViewState
 from .model import ClusterModel, NodeView, PartitionView
 from .number_format import amount, bars, fit, grouped, ids, share, size, span
 from .screen import Line, Span
@@ -153,7 +154,7 @@ def client_columns(room: ClusterModel) -> list[Column[NodeView]]:
 # --- Partitions ---
 
 
-def partition_columns(room: ClusterModel) -> list[Column[PartitionView]]:
+def partition_columns(room: ClusterModel, name_width: int) -> list[Column[PartitionView]]:
     """The columns of the table of partitions: figures of the leader, and the lag of its followers."""
 
     def leader(view: PartitionView) -> Span:
@@ -177,7 +178,7 @@ def partition_columns(room: ClusterModel) -> list[Column[PartitionView]]:
         return " ".join(told), "warn"
 
     return [
-        Column("PARTITION", 20, lambda view: view.name),
+        Column("PARTITION", name_width, lambda view: view.name),
         Column("LEADER", 6, leader, right=True),
         Column("EPOCH", 5, lambda view: str(view.leader_epoch), right=True, weight=3),
         Column("P.EP", 5, lambda view: (str(view.partition_epoch), "dim"), right=True, weight=7),
@@ -199,9 +200,14 @@ def is_new(room: ClusterModel, view: PartitionView) -> bool:
     return view.changed_at >= 0 and room.now - view.changed_at < NEW_MS
 
 
-def partition_rows(room: ClusterModel, needle: str) -> list[PartitionView]:
-    """Return the partitions that match the filter: those with problems first, then by topic."""
-    return [view for view in room.by_health if needle in view.name] if needle else room.by_health
+def partition_rows(room: ClusterModel, looking: ViewState) -> list[PartitionView]:
+    """Return the partitions that the user wants to see: those with problems first, then by topic."""
+    return _wanted(room.by_health, looking)
+
+
+def _wanted(views: Iterable[PartitionView], looking: ViewState) -> list[PartitionView]:
+    needle, internal = looking.filter, looking.shows_internal
+    return [view for view in views if needle in view.name and (internal or not view.internal)]
 
 
 # --- Partitions by broker ---
@@ -214,7 +220,7 @@ class ReplicaRow(NamedTuple):
     view: PartitionView
 
 
-def copy_columns(room: ClusterModel) -> list[Column[ReplicaRow]]:
+def copy_columns(room: ClusterModel, name_width: int) -> list[Column[ReplicaRow]]:
     """The columns of the table of replicas by broker."""
 
     def role(copy: ReplicaRow) -> Span:
@@ -234,7 +240,7 @@ def copy_columns(room: ClusterModel) -> list[Column[ReplicaRow]]:
 
     return [
         Column("BROKER", 6, lambda copy: str(copy.broker), right=True),
-        Column("PARTITION", 20, lambda copy: copy.view.name),
+        Column("PARTITION", name_width, lambda copy: copy.view.name),
         Column("ROLE", 8, role),
         Column("EPOCH", 5, lambda copy: str(copy.view.leader_epoch), right=True, weight=2),
         Column("END", 11, lambda copy: told(copy, "end"), right=True),
@@ -246,10 +252,10 @@ def copy_columns(room: ClusterModel) -> list[Column[ReplicaRow]]:
     ]
 
 
-def copy_rows(room: ClusterModel, needle: str) -> list[ReplicaRow]:
+def copy_rows(room: ClusterModel, looking: ViewState) -> list[ReplicaRow]:
     """Return the replicas that match the filter, by broker, those that the broker leads first."""
     found = [
-        ReplicaRow(broker, view) for view in room.partitions.values() if needle in view.name for broker in view.replicas
+        ReplicaRow(broker, view) for view in _wanted(room.partitions.values(), looking) for broker in view.replicas
     ]
     return sorted(found, key=lambda copy: (copy.broker, copy.view.leader != copy.broker))
 

@@ -6,13 +6,13 @@ take the rows that they need; the view and the events share the rest.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeVar
 
 from ...cluster.directory.event_file import RecordedEvent
 from ...cluster.event_summary import EventSummary
 from .keys import VERBS, ViewState
-from .model import ClusterModel, NodeView
+from .model import ClusterModel, NodeView, PartitionView
 from .number_format import grouped, span
 from .screen import Line, Screen, Span, length
 from .tables import (
@@ -47,38 +47,44 @@ BAD_NEWS = (
 )
 HEALTHY = ("serving", "active", "standing by", "running", "waiting", "finished")
 
-KEYS = (
-    ("1-9", "node"),
-    ("k", "kill"),
-    ("s", "stop"),
-    ("c", "continue"),
-    ("r", "restart"),
-    ("tab", "view"),
-    ("/", "filter"),
-    ("space", "pause"),
-    ("?", "help"),
-    ("q", "quit"),
-)
+KEYS = {
+    "1-9": "node",
+    "k": "kill",
+    "s": "stop",
+    "c": "continue",
+    "r": "restart",
+    "tab": "view",
+    "/": "filter",
+    "i": "internal",
+    "space": "pause",
+    "?": "help",
+    "q": "quit",
+}
+SPARED_KEYS = ("space", "i", "/", "c", "s")
+"""A narrow screen leaves these out of its last line, in this order."""
+
+BESIDE_NAMES = 46
+"""The width of the columns that every table of partitions has. The names may take the rest."""
 
 HELP = """
-p, b, g, e      partitions, partitions by broker, groups, events; tab goes from one to the next
-up, down        scroll a row; page up and page down scroll a screen, home goes back
-/               type a part of a name (topic, partition, or a word of an event); escape forgets it
-space           freeze the screen, and continue
+p, b, g, e    partitions, replicas by broker, groups, events; tab: the next one
+up, down      scroll a row; page up and page down scroll a screen
+/             show only names with this text; escape shows all again
+i             show internal topics, or hide them again
+space         freeze the screen, and continue
+1-9, n        choose a node, or the next one
+k, r          kill the chosen node (kill -9), and restart it
+s, c          stop it (SIGSTOP: its connections stay open), and let it continue
+q             quit; the cluster keeps running
 
-1-9, n          choose a node, or the next one
-k               kill -9 of the chosen node
-s, c            stop it (SIGSTOP: it does nothing, but its connections stay open), and let it continue
-r               restart it
-q               quit; the cluster keeps running
-
-*               the active controller
-in sync         replicas that have every acknowledged record (acks=all)
-eligible        replicas that may lead although they are not in sync
-hw              high watermark: records below it are committed, and consumers see only those
-end             where the leader's log ends
-reads           how many partitions a group or a member reads; lag: how many records it has not read yet
-behind          by how many records a replica is behind its leader
+*             the active controller
+broker 2      the broker of node 2; "controller 2" is its controller
+in sync       replicas that have every acknowledged record (acks=all)
+eligible      replicas that may lead although they are not in sync
+hw            high watermark: consumers see only the records below it
+end           where the leader's log ends
+reads, lag    the partitions of a group or member, and its unread records
+behind        by how many records a replica is behind its leader
 
 Any key goes back.
 """
@@ -127,6 +133,10 @@ def _head(room: ClusterModel, looking: ViewState, width: int, clock: str) -> Lin
     if lost_ms := room.no_majority_ms:
         told = f" No majority of the controllers for {span(lost_ms)}: no partition is served. "
         return ((told.ljust(width), "banner"),)
+    corner = "  held" if looking.paused else f"  {clock}"
+    if failed := room.failed_nodes:
+        told = " " + ", ".join(f"node {node.seat.id} is {node.state}" for node in failed).capitalize() + "."
+        return ((told.ljust(width - len(corner)) + corner, "banner"),)
     alive = sum(node.state in (*HEALTHY, "stopping") for node in room.nodes.values())
     parts: list[tuple[str, str]] = [("Barnabas", "title"), (f" {room.cluster_id}", "dim")]
     if room.description is None:
@@ -138,7 +148,6 @@ def _head(room: ClusterModel, looking: ViewState, width: int, clock: str) -> Lin
         else:
             parts.append((f"  controller {room.controller} in epoch {room.controller_epoch}", ""))
         parts.append((f"  metadata {grouped(room.offset)}", ""))
-    corner = "  held" if looking.paused else f"  {clock}"
     line = tuple(parts)
     if length(line) > width - len(corner):  # the cluster id is the least important part
         line = (parts[0], *parts[2:])
@@ -179,8 +188,8 @@ def _node(columns: Sequence[Column[NodeView]], node: NodeView, looking: ViewStat
 
 def _view(room: ClusterModel, looking: ViewState, width: int, height: int) -> tuple[list[Line], int, int]:
     if looking.view == "brokers":
-        copies = copy_rows(room, looking.filter)
-        columns = fitting(copy_columns(room), width)
+        copies = copy_rows(room, looking)
+        columns = fitting(copy_columns(room, _name_width((copy.view for copy in copies), width)), width)
         count = f"{grouped(len(copies))} replicas by broker"
         return _table(_title(count, room, looking, width), columns, copies, looking.scroll, height)
     if looking.view == "groups":
@@ -189,18 +198,24 @@ def _view(room: ClusterModel, looking: ViewState, width: int, height: int) -> tu
         count = "groups: waiting for an answer" if room.groups is None else f"{grouped(many)} group{'s' * (many != 1)}"
         title = _ruled(((count, "title"), *_filter(looking)), width)
         return _table(title, fitting(group_columns(room), width), groups, looking.scroll, height, _group_style)
-    views = partition_rows(room, looking.filter)
-    partitions = fitting(partition_columns(room), width)
+    views = partition_rows(room, looking)
+    partitions = fitting(partition_columns(room, _name_width(views, width)), width)
     count = f"{grouped(len(views))} partition{'' if len(views) == 1 else 's'}"
     title = _title(count, room, looking, width)
     return _table(title, partitions, views, looking.scroll, height, lambda view: "title" if is_new(room, view) else "")
 
 
+def _name_width(views: Iterable[PartitionView], width: int) -> int:
+    return max(20, min(max((len(view.name) for view in views), default=0), width - BESIDE_NAMES))
+
+
 def _title(count: str, room: ClusterModel, looking: ViewState, width: int) -> Line:
-    trouble = room.trouble
+    trouble, of_all = room.trouble(internal=looking.shows_internal), room.trouble(internal=True)
     parts = [
         (trouble.leaderless, "without a leader", "bad"),
+        (of_all.leaderless - trouble.leaderless, "internal without a leader", "bad"),
         (trouble.below_minimum, "below min.insync", "bad"),
+        (of_all.below_minimum - trouble.below_minimum, "internal below min.insync", "bad"),
         (trouble.under_replicated, "not fully in sync", "warn"),
     ]
     told: list[Span] = []
@@ -247,10 +262,16 @@ def _table(
 
 
 def _account(room: ClusterModel, looking: ViewState, width: int, height: int) -> list[Line]:
-    """Return the newest summarized events."""
-    room_left = max(1, height - 1)
-    passages = room.story[-room_left:]
-    lines = [_passage(passage, width) for passage in passages]
+    """Return the newest summarized events. While a node is down, they begin with its failure."""
+    rows = max(1, height - 1)
+    story = room.story(internal=looking.shows_internal)
+    failures = [event for node in room.failed_nodes if (event := room.last_fencing(node.seat.id))][:rows]
+    failures.sort(key=lambda event: event.ms)
+    if failures:
+        story = [passage for passage in story if passage.first.ms >= failures[0].ms and passage.first not in failures]
+    causes = {event.cause for event in failures}
+    lines = [_event_line(event, event.sentence, event.cause) for event in failures]
+    lines += [_passage(passage, causes, width) for passage in story[max(0, len(story) - rows + len(lines)) :]]
     title = _ruled((("what happened, and why", "title"),), width)
     return [title, *lines, *[()] * (height - 1 - len(lines))]
 
@@ -264,32 +285,28 @@ def _events(room: ClusterModel, looking: ViewState, width: int, height: int) -> 
     rows = max(1, height - 1)
     scroll = max(0, min(looking.scroll, len(shown) - rows))
     last = len(shown) - scroll
-    lines = [_event_line(event, event.sentence, event.cause, width) for event in shown[max(0, last - rows) : last]]
+    lines = [_event_line(event, event.sentence, event.cause) for event in shown[max(0, last - rows) : last]]
     return [title, *lines, *[()] * (height - 1 - len(lines))], rows, scroll
 
 
-def _passage(passage: EventSummary, width: int) -> Line:
+def _passage(passage: EventSummary, causes_above: set[str], width: int) -> Line:
     """Return a summarized event, with the names of partitions if there is room for them beside the cause."""
+    cause = "" if passage.cause in causes_above else passage.cause
     named = f"{passage.sentence} ({passage.which})" if passage.which else passage.sentence
-    fits = len(named) + len(passage.cause) + 19 <= width
-    return _event_line(passage.first, named if fits else passage.sentence, passage.cause, width)
+    fits = len(named) + len(cause) + 15 <= width
+    return _event_line(passage.first, named if fits else passage.sentence, cause)
 
 
-def _event_line(event: RecordedEvent, sentence: str, cause: str, width: int) -> Line:
+def _event_line(event: RecordedEvent, sentence: str, cause: str) -> Line:
     style = "bad" if event.event in BAD_NEWS else "new" if event.event == "PartitionLeaderChanged" else ""
-    when = event.time[11:23]
-    node = f" {event.node} " if width >= 120 else " "
-    if cause and len(when) + len(node) + len(sentence) + len(cause) + 2 > width:
-        cause = cause[: max(0, width - len(when) - len(node) - len(sentence) - 3)] + "…"
-    return ((when + node, "dim"), (sentence, style), (f": {cause}" if cause else "", "dim"))
+    return ((f"{event.time[11:23]} ", "dim"), (sentence, style), (f": {cause}" if cause else "", "dim"))
 
 
 def _foot(looking: ViewState, width: int, *, local: bool) -> Line:
     if looking.message:
         return ((f" {looking.message} ".ljust(width), "bar"),)
-    keys = [(key, what) for key, what in KEYS if local or what not in ("node", *VERBS.values())]
-    blank = "  " if sum(len(key) + len(what) + 3 for key, what in keys) <= width else " "
-    spans: list[tuple[str, str]] = []
-    for key, what in keys:
-        spans += [(key, "key"), (f" {what}{blank}", "dim")]
-    return tuple(spans)
+    keys = {key: what for key, what in KEYS.items() if local or what not in ("node", *VERBS.values())}
+    for spared in SPARED_KEYS:
+        if sum(len(key) + len(what) + 3 for key, what in keys.items()) - 2 > width:
+            keys.pop(spared, None)
+    return tuple(part for key, what in keys.items() for part in ((key, "key"), (f" {what}  ", "dim")))

@@ -111,7 +111,7 @@ def test_a_lost_majority_is_shown_when_all_brokers_that_answer_report_it() -> No
     made.tick(4_000)
     assert "No majority of the controllers for 7.0 s" in lines(made)[0]
     made.apply(counted(3, at=4_100))
-    assert "controller 1 in epoch 7" in lines(made)[0]
+    assert "No majority" not in lines(made)[0]
 
 
 def test_a_broker_that_does_not_answer_for_a_while_is_silent() -> None:
@@ -141,7 +141,7 @@ def test_what_the_operating_system_says_of_a_process_counts_more_than_what_was_h
     shown = lines(made)
     assert "25 %   44 MB" in shown[2]
     assert "2 of 3 nodes" not in shown[0]
-    assert "1 of 3 nodes" in shown[0]
+    assert shown[0] == " Node 2 is paused, node 3 is dead."
 
 
 def test_rates_are_those_of_leaders_and_a_restart_is_no_rate() -> None:
@@ -207,7 +207,7 @@ def test_the_screen_of_a_small_terminal_has_everything_that_counts() -> None:
     assert "2 partitions  all in sync" in shown[5]
     [row] = [line for line in shown if line.startswith("orders-0")]
     assert row.split() == ["orders-0", "1", "0", "1,2,3", "-", "1,234", "1,234"]
-    assert shown[-1].startswith("1-9 node k kill")
+    assert shown[-1] == "1-9 node  k kill  s stop  c continue  r restart  tab view  ? help  q quit"
     assert "12:00:00.123 broker 3 was fenced: its process has ended" in shown
 
 
@@ -297,9 +297,76 @@ def test_one_thing_that_happened_to_many_partitions_is_one_sentence() -> None:
     ]
     shown = lines(room(EventsReported(Millis(1), PLACES[1], events, 0)), width=120)
     assert (
-        "12:00:00.123 1 broker 2 left the ISR of 9 partitions (orders-0,1,2,3,4,5 and 3 more): "
+        "12:00:00.123 broker 2 left the ISR of 9 partitions (orders-0,1,2,3,4,5 and 3 more): "
         "broker 2's process has ended" in shown
     )
+
+
+def after_a_kill() -> ClusterModel:
+    """Node 3 is dead. Its fencing is followed by many events, most of them about the offsets of groups."""
+    logs = [PartitionDescription(index, [1, 2, 3], [1, 2], [], 1, 1, 0) for index in range(50)]
+    taken = picture(21, [(1, 0, [1, 2]), (2, 0, [2, 1])], fenced=(3,)).description
+    topics = [
+        *taken.topics,
+        TopicDescription(TopicId("_" * 21 + "Q"), "__consumer_offsets", {}, logs, internal=True),
+        TopicDescription(TopicId("L" * 21 + "Q"), "billing.invoices.rejected", {}, logs[:1]),
+    ]
+    cause = "broker 3's process has ended (connection refused)"
+    events = [told("TopicCreated", "an earlier event", "a client created it", ms=1_000)]
+    events.append(told("BrokerFencedEvent", "broker 3 was fenced", cause, broker=3))
+    for name in [*(f"orders-{index}" for index in range(20)), *(f"__consumer_offsets-{index}" for index in range(50))]:
+        sentence = f"broker 1 deleted its copy of {name} and copies it again from offset 0"
+        events.append(told("LogRestarted", sentence, f"{cause} " * 2, partition=name))
+    made = room(
+        ClusterDescribed(Millis(1), msgspec.structs.replace(taken, topics=topics)),
+        EventsReported(Millis(1), PLACES[1], events, 0),
+    )
+    made.see({1: ProcessUsage(1, 11, "running"), 2: ProcessUsage(2, 12, "running"), 3: ProcessUsage(3, 13, DEAD)}, 5)
+    return made
+
+
+@pytest.mark.parametrize(("width", "height"), [(80, 24), (140, 40)])
+def test_a_death_is_the_first_line_of_the_screen_and_of_its_events(width: int, height: int) -> None:
+    shown = lines(after_a_kill(), width=width, height=height)
+    assert shown[0] == " Node 3 is dead."
+    [title] = [number for number, line in enumerate(shown) if "what happened" in line]
+    assert "broker 3 was fenced: broker 3's process has ended" in shown[title + 1]
+    assert any("orders-19" in line for line in shown)
+    assert not [line for line in shown if "__consumer_offsets" in line or "earlier" in line]
+    assert any(line.startswith("billing.invoices.rejected-0 ") for line in shown)
+
+
+@pytest.mark.parametrize("width", [60, 80, 97, 140])
+@pytest.mark.parametrize("view", ["partitions", "brokers", "events"])
+def test_no_word_is_cut(width: int, view: str) -> None:
+    words = set(" ".join(lines(after_a_kill(), ViewState(view=view), width=400, height=200)).split())
+    shown = lines(after_a_kill(), ViewState(view=view, filter="orders"), width=width)
+    cut = [line.split()[-2] for line in shown if "…" in line]
+    assert cut
+    assert set(cut) <= words
+    assert all(line.endswith(" …") for line in shown if "…" in line)
+    assert shown[-1].endswith("? help  q quit")
+
+
+def test_the_help_fits_a_small_terminal() -> None:
+    shown = lines(room(), ViewState(help=True))
+    assert "Any key goes back." in shown
+    assert not [line for line in shown if "…" in line]
+
+
+@pytest.mark.parametrize("keys", ["i", "/__\r"])
+def test_internal_topics_are_shown_when_asked_for(keys: str) -> None:
+    shown = lines(after_a_kill(), pressed(keys)[0], width=140, height=40)
+    assert any(line.startswith("__consumer_offsets-0 ") for line in shown)
+    assert "__consumer_offsets-49" in shown[-2]
+
+
+def test_a_hidden_partition_without_a_leader_is_counted() -> None:
+    taken = picture(21).description
+    lost = [PartitionDescription(0, [1], [], [], -1, 1, 0)]
+    topics = [*taken.topics, TopicDescription(TopicId("_" * 21 + "Q"), "__consumer_offsets", {}, lost, internal=True)]
+    made = room(ClusterDescribed(Millis(1), msgspec.structs.replace(taken, topics=topics)))
+    assert lines(made)[5].startswith("── 2 partitions  1 internal without a leader")
 
 
 def test_a_cluster_that_nobody_answers_for_says_so_and_keeps_its_last_picture() -> None:

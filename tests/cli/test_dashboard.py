@@ -119,7 +119,7 @@ def test_a_node_is_killed_by_a_key_and_the_screen_says_so_and_why_and_brings_it_
             assert re.search(rf"^{victim} .*dead", text, re.MULTILINE)
             screen.until(lambda text: "3 not fully in sync" in text and f"after broker {victim}" in text)
             screen.resize(160, 50)
-            screen.until(lambda text: "ADDRESS" in text and text.startswith("Barnabas "))
+            screen.until(lambda text: "ADDRESS" in text and text.startswith(f" Node {victim} is dead."))
             screen.press("r")
             screen.until(lambda text: text.count("serving") == 3 and "all in sync" in text)
             screen.until(lambda text: f"Node {victim} runs as process" in text)
