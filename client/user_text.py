@@ -2,7 +2,7 @@
 
 - A byte-order mark decides the encoding, and is removed. UTF-16 is also recognised without a mark.
 - A line that is not UTF-8 is read as Windows-1252, unless it has control characters: then it is binary, and stays.
-- Lines end with LF or CRLF.
+- Lines end with LF or CRLF. In a text without any LF, they end with CR.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ _BEGINNINGS = {
     "utf-16-le": rb"\xff\xfe|([\t\n\r -~]\0){2}",
     "utf-16-be": rb"\xfe\xff|(\0[\t\n\r -~]){2}",
 }
+_CONTROLS = rb"[\0-\x08\x0e-\x1f]"
 _NOT_WINDOWS_TEXT = rb"[\0-\x08\x0e-\x1f\x7f\x81\x8d\x8f\x90\x9d]"
 
 
@@ -62,6 +63,8 @@ def read_user_lines(
     try:
         for block in _blocks(pieces):
             if encoding != BINARY:
+                if not count and b"\n" not in block and not re.search(_CONTROLS, block):
+                    block = block.replace(b"\r", b"\n")
                 # Files that were joined have a mark at the start of each.
                 block = block.replace(b"\r\n", b"\n").replace(b"\n" + codecs.BOM_UTF8, b"\n")
                 block = block.removeprefix(codecs.BOM_UTF8)

@@ -150,7 +150,7 @@ class Scenario(msgspec.Struct, frozen=True, forbid_unknown_fields=True, rename={
         """Return the cluster's configuration, with proxied links and injectable faults if the scenario needs them."""
         given = self.cluster.file
         if given:
-            config = load_cluster(Path(given) if given.endswith(".toml") else default_config_path(given))
+            config = load_cluster(Path(given) if _is_path(given) else default_config_path(given))
         else:
             config = local(self.cluster.brokers, name="chaos")
         return replace(
@@ -172,7 +172,7 @@ def shipped() -> list[str]:
 def load(name: str) -> Scenario:
     """Load a scenario by its name or path. Raises ClusterRefused with one sentence."""
     path = Path(name)
-    if path.suffix != ".toml":
+    if not _is_path(name):
         path = SCENARIOS / f"{name}.toml"
         if not path.is_file():
             raise ClusterRefused(f"there is no scenario `{name}`, expected a path or one of: {', '.join(shipped())}.")
@@ -185,6 +185,11 @@ def load(name: str) -> Scenario:
     if problem:
         raise ClusterRefused(f"{path}: {problem}.")
     return replace(scenario, name=path.stem)
+
+
+def _is_path(name: str) -> bool:
+    """Whether this is the path of a file, and not the name of one that comes with Barnabas."""
+    return name != Path(name).stem
 
 
 def _problem(scenario: Scenario) -> str:

@@ -62,6 +62,10 @@ def encode(record: ConsumerRecord) -> bytes:
 
 def decode(line: bytes) -> ParsedRecord:
     """Parse a line. Raises NoEvent with a sentence whose subject, the line, the caller adds."""
+    if line.lstrip().startswith(b"["):
+        raise NoEvent("begins a JSON array, expected one JSON object on each line: `jq -c '.[]'` converts it")
+    if line.strip() == b"{":
+        raise NoEvent("begins a JSON object of several lines, expected one on each line: `jq -c .` converts it")
     try:
         found = _DECODER.decode(line)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:

@@ -58,13 +58,15 @@ def run_dashboard(arguments: argparse.Namespace) -> int:
 
         return watch(bootstrap, formatted)
     path = Path(arguments.snapshot)
-    if path.suffix not in SUFFIXES:
+    if path.suffix.lower() not in SUFFIXES:
         raise WrongUsage(f"`{path}` has no known picture format, expected a name that ends in {', '.join(SUFFIXES)}")
     bootstrap, formatted = _where(arguments)
     from .keys import ViewState
     from .run import snapshot
 
-    chosen = arguments.size or (shutil.get_terminal_size(SNAPSHOT_SIZE) if path.suffix == ".txt" else SNAPSHOT_SIZE)
+    chosen = arguments.size or (
+        shutil.get_terminal_size(SNAPSHOT_SIZE) if path.suffix.lower() == ".txt" else SNAPSHOT_SIZE
+    )
     looking = ViewState(view=arguments.view or "partitions", filter=arguments.filter or "")
     columns, lines = chosen
     write(snapshot(bootstrap, formatted, looking, (columns, lines)), path)
@@ -91,7 +93,7 @@ def write(screen: "Screen", path: Path) -> None:
     from rich.console import Console
     from rich.terminal_theme import SVG_EXPORT_THEME
 
-    if path.suffix == ".txt":
+    if path.suffix.lower() == ".txt":
         path.write_text(screen.text + "\n", encoding="utf-8")
         return
     console = Console(
@@ -99,7 +101,7 @@ def write(screen: "Screen", path: Path) -> None:
         color_system="truecolor", legacy_windows=False,
     )  # fmt: skip
     console.print(screen)
-    if path.suffix == ".svg":
+    if path.suffix.lower() == ".svg":
         console.save_svg(str(path), title="barnabas dashboard", theme=SVG_EXPORT_THEME)
     else:
         console.save_html(str(path), theme=SVG_EXPORT_THEME)

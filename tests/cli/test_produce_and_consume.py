@@ -118,8 +118,10 @@ def test_json_lines_travel_from_topic_to_topic(run: Run, topic: str, cluster: Cl
 @pytest.mark.parametrize(
     ("line", "sentence"),
     [
-        (b"{", "line 2 is not JSON: Input data was truncated."),
-        (b"[1]", 'line 2 is not a JSON object such as {"key": "ada", "value": "ink"}.'),
+        (b'{"key":', "line 2 is not JSON: Input data was truncated."),
+        (b"{", "line 2 begins a JSON object of several lines, expected one on each line: `jq -c .` converts it."),
+        (b"[", "line 2 begins a JSON array, expected one JSON object on each line: `jq -c '.[]'` converts it."),
+        (b"1", 'line 2 is not a JSON object such as {"key": "ada", "value": "ink"}.'),
         (
             b'{"ky": "a"}',
             "line 2 has `ky`, expected some of: headers, key, key_base64, offset, partition, timestamp, topic, value, "
@@ -180,6 +182,9 @@ def test_lines_are_the_same_records_however_they_were_saved(run: Run, topic: str
     [
         ([], b"a\n\nb\n\n", [b"a", b"", b"b"]),
         ([], b"\n", [b""]),
+        ([], b"a\rb\r", [b"a", b"b"]),
+        ([], b"a\rb\nc\rd", [b"a\rb", b"c\rd"]),
+        ([], b"\r\x01\x02", [b"\r\x01\x02"]),
         ([], b"\x08\xff\n", [b"\x08\xff"]),
         (["--null", ""], b"a\n\n", [b"a", None]),
         (["--encoding", "binary"], b"\xff\xfea\r\n\n", [b"\xff\xfea\r", b""]),

@@ -104,6 +104,13 @@ def test_the_lines_before_damage_are_read(damage):
     assert found == [b"a", b"b"]
 
 
+@pytest.mark.parametrize("name", ["S.TOML", "s.toml.txt", "./s"])
+def test_a_scenario_is_found_whatever_its_file_is_called(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path(name).write_text(SAMPLES["cli/chaos/scenario.py"][1], "utf-8")
+    assert scenario.load(name).title == WORD
+
+
 def test_every_path_may_begin_with_a_tilde(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     paths = [(command, action) for command in COMMANDS for action in command._actions if action.metavar in PATHS]

@@ -9,5 +9,6 @@ FORMS = {
     "UTF-32": lambda text: text.encode("utf-32"),
     "Windows-1252": lambda text: text.replace("\n", "\r\n").encode("cp1252"),
     "empty last line": lambda text: f"{text}\r\n".encode(),
+    "only CR": lambda text: text.replace("\n", "\r").encode(),
     "no last line end": lambda text: text.removesuffix("\n").encode(),
 }
