@@ -14,6 +14,7 @@ from ...actors.node import Node
 from ...storage.disk.descriptors import descriptor_budget
 from ...storage.disk.flush import System
 from ...storage.disk.real import RealDisk
+from ...transport.clock import monotonic_ns
 from ...transport.node_loop import GRACEFUL, Ended, NodeLoop
 from ..config.link_ports import dialled
 from ..directory.event_file import EventFile
@@ -23,6 +24,7 @@ from ..directory.moved_addresses import moved_addresses
 from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
 from .node_actors import BROKER
 from .reports import NodeReport
+from .slow_inputs import SlowInputs
 from .start_progress import StartProgress
 
 if TYPE_CHECKING:
@@ -98,7 +100,7 @@ def opened_node(
             on_start=begun,
             on_stop=over,
             on_event=note,
-            on_slow=lambda what, seconds: log(f"slow: {what} took {seconds * 1000:.0f} ms"),
+            on_slow=SlowInputs(log, lambda: monotonic_ns() / 1e9).note,
             log=log,
             signals=signals,
         )
