@@ -24,6 +24,7 @@ from ..storage.verify import Finding
 ASIDE = ".damaged"
 _SEGMENT = re.compile(r"(?P<base>\d{20})\.log")
 _DERIVED = (".index", ".timeindex", SNAPSHOT_SUFFIX, FORMAT_1_SNAPSHOT_SUFFIX)
+NOT_FLUSHED = "start the cluster: this part was not flushed, so the node cuts it off and copies it again"
 METADATA = "metadata/__cluster_metadata-0"
 
 

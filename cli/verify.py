@@ -45,12 +45,13 @@ def run_verify(arguments: argparse.Namespace) -> int:
     alone = Path(arguments.data, IDENTITY).is_file()
     advice = repairs(findings, copies, None if alone else arguments.data)
     aside: list[str] = []
+    left = advice
     if arguments.set_aside:
         if alone:
             raise WrongUsage(
                 "--set-aside needs the data directory of a cluster, where another node may have an intact copy"
             )
-        aside = _set_aside(Path(arguments.data), advice)
+        aside, left = _set_aside(Path(arguments.data), advice)
     if arguments.json:
         as_json(
             {
@@ -62,7 +63,7 @@ def run_verify(arguments: argparse.Namespace) -> int:
                 ],
                 "advice": [
                     {"node": repair.node or None, "partition": repair.directory or None, "sentence": repair.sentence}
-                    for repair in advice
+                    for repair in left
                 ],
                 "set_aside": aside,
             }
@@ -72,27 +73,32 @@ def run_verify(arguments: argparse.Namespace) -> int:
             print(f"{name or finding.directory}: {finding.sentence}")
         found = counted(len(findings), "finding") if findings else "no damage found"
         print(f"{counted(len(nodes), 'node')}, {counted(len(copies), 'partition')}: {found}")
-        if advice:
-            print("what to do:")
-        for repair in advice:
-            place = " of ".join(filter(None, [repair.directory, repair.node]))
-            print(f"  {place}: {repair.sentence}")
         for path in aside:
             print(f"renamed to {path}")
-    return 1 if findings else 0
+        if aside:
+            print("start the cluster, and the nodes copy these logs again")
+        if left:
+            print("what to do:")
+        for repair in left:
+            place = " of ".join(filter(None, [repair.directory, repair.node]))
+            print(f"  {place}: {repair.sentence}")
+    return 1 if left or (findings and not aside) else 0
 
 
-def _set_aside(directory: Path, advice: "list[Repair]") -> list[str]:
-    from .repair_advice import set_aside
+def _set_aside(directory: Path, advice: "list[Repair]") -> "tuple[list[str], list[Repair]]":
+    """Rename the damaged files that may be renamed. Return their new paths, and the advice that remains."""
+    from .repair_advice import NOT_FLUSHED, set_aside
 
     directories = _directories(directory)
-    done = []
+    done, left = [], []
     for repair in advice:
         data = directories.get(repair.node, directory)
         name = set_aside(repair, data) if repair.file else None
         if name is not None:
             done.append(str(data / repair.directory / name))
-    return done
+        else:
+            left.append(repair._replace(sentence=NOT_FLUSHED) if repair.file else repair)
+    return done, left
 
 
 def examine(directory: Path) -> "tuple[list[str], dict[str, list[str]], list[tuple[str, Finding]]]":

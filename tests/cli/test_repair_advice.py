@@ -75,8 +75,10 @@ def test_the_advice_holds(tmp_path: Path, capsys: pytest.CaptureFixture[str]) ->
     [advice] = said["advice"]
     assert (advice["node"], advice["partition"]) == (f"node-{leader}", "orders-0")
     assert "`, then start the cluster, and" in advice["sentence"]
-    assert main(["verify", str(data), "--set-aside"]) == 1
-    assert f"renamed to {log}.damaged" in capsys.readouterr().out
+    assert main(["verify", str(data), "--set-aside"]) == 0
+    assert capsys.readouterr().out.endswith(
+        f"renamed to {log}.damaged\nstart the cluster, and the nodes copy these logs again\n"
+    )
     with Cluster(brokers=3, data=data, isolation="thread") as cluster:
         with cluster.consumer("orders") as consumer:
             assert [record.value for record in consumer.poll(30)] == [b"x" * 1000]
