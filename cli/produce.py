@@ -47,6 +47,7 @@ def register(commands: Commands) -> None:
         """,
     )
     produce.add_argument("topic", metavar="TOPIC", help="name of the topic")
+    produce.after_stray_word = "the records come from standard input: `barnabas produce TOPIC < FILE`"
     what = produce.add_argument_group("input format")
     shape = what.add_mutually_exclusive_group()
     shape.add_argument(

@@ -112,7 +112,7 @@ def check_commit(group: ClassicGroup, request: CommitOffsets) -> None:
     """Raise `GroupRequestRefused` if the sender may not commit offsets now. The group must have members."""
     if not request.member and request.epoch < 0:
         members = "a member" if len(group.members) == 1 else f"{len(group.members)} members"
-        reason = f"Group {group.name} has {members}: only members can commit offsets while a group has members."
+        reason = f"Group {group.name} has {members}: stop its consumers first, since only members may commit now."
         raise GroupRequestRefused(ErrorCode.UNKNOWN_MEMBER_ID, reason)
     member_of(group, request, request.member, request.instance)
     check_generation(group, request.epoch)

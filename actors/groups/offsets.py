@@ -123,7 +123,7 @@ def check_committer(group: Group, request: CommitOffsets) -> None:
         return
     if not request.member and request.epoch < 0:
         members = "a member" if group.size == 1 else f"{group.size} members"
-        reason = f"Group {group.name} has {members}: only members can commit offsets while a group has members."
+        reason = f"Group {group.name} has {members}: stop its consumers first, since only members may commit now."
         raise GroupRequestRefused(ErrorCode.UNKNOWN_MEMBER_ID, reason)
     _check_member(group, request)
 

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 BOOTSTRAP = "BARNABAS_BOOTSTRAP"
 DATA = "barnabas-data"
 PATHS = ("CONFIG", "DIR", "FILE", "PLAN", "SCENARIO")  # the metavars of arguments that may be paths
+_OTHER_WORDS = {"start": "up", "stop": "down", "status": "ps", "version": "--version", "help": "--help", "ls": "list"}
+"""The words of other programs for our commands."""
 
 
 class WrongUsage(Exception):
@@ -36,6 +38,7 @@ class Parser(argparse.ArgumentParser):
     """Reports a wrong argument in one sentence that names the help. It accepts no abbreviated options."""
 
     def __init__(self, *, examples: str = "", notes: str = "", **options: Any) -> None:  # noqa: ANN401  argparse's own
+        self.after_stray_word = ""  # advice for a word that is neither an option nor an argument
         self.examples = examples.strip().splitlines()
         paragraphs = ["examples:\n" + "\n".join(f"  {line.strip()}" for line in self.examples)] if examples else []
         super().__init__(
@@ -62,7 +65,9 @@ class Parser(argparse.ArgumentParser):
         found, unknown = super().parse_known_args(args, namespace)
         if unknown:
             options = [word for action in self._actions for word in action.option_strings]
-            self.error(f"unrecognized arguments: {' '.join(unknown)}{_suggestion(unknown[0], options)}")
+            stray = self.after_stray_word and not unknown[0].startswith("-")
+            hint = f"; {self.after_stray_word}" if stray else _suggestion(unknown[0], options)
+            self.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
         return found, unknown
 
     def _get_value(self, action: argparse.Action, arg_string: str) -> object:
@@ -73,7 +78,10 @@ class Parser(argparse.ArgumentParser):
         choices = action.choices
         if choices is not None and value not in choices:
             known = [str(choice) for choice in choices]
-            problem = f"{str(value)!r} is not one of {', '.join(known)}{_suggestion(str(value), known)}"
+            ours = _OTHER_WORDS.get(str(value))
+            same = ours in known or ours in self._option_string_actions
+            hint = f"; did you mean {ours}?" if same else _suggestion(str(value), known)
+            problem = f"{str(value)!r} is not one of {', '.join(known)}{hint}"
             raise argparse.ArgumentError(action, problem)
 
 

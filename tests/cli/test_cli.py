@@ -81,6 +81,19 @@ def test_help_is_printed(words: list[str], capsys: pytest.CaptureFixture[str]) -
             ["topc"],
             "barnabas: argument COMMAND: 'topc' is not one of WORDS; did you mean topic?; see `barnabas --help`.",
         ),
+        *(
+            (
+                [word],
+                f"barnabas: argument COMMAND: '{word}' is not one of WORDS; "
+                f"did you mean {ours}?; see `barnabas --help`.",
+            )
+            for word, ours in {"stop": "down", "start": "up", "status": "ps", "version": "--version"}.items()
+        ),
+        (
+            ["produce", "t", "orders.txt"],
+            "barnabas produce: unrecognized arguments: orders.txt; the records come from standard input: "
+            "`barnabas produce TOPIC < FILE`; see `barnabas produce --help`.",
+        ),
         (
             ["topic", "list", "--jsn"],
             "barnabas topic list: unrecognized arguments: --jsn; did you mean --json?; see `barnabas topic list "

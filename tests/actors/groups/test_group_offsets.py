@@ -53,7 +53,7 @@ def test_offsets_of_a_group_without_members_are_reset_from_outside() -> None:
     member = scene.member("a", "orders")
     scene.commit_offset(5, member="a", epoch=member.epoch)
     refused = scene.commit_offset(0)
-    assert refused.error is ErrorCode.UNKNOWN_MEMBER_ID and "only members can commit" in refused.reason
+    assert refused.error is ErrorCode.UNKNOWN_MEMBER_ID and "stop its consumers first" in refused.reason
     member.beat(member_epoch=-1)
     assert scene.commit_offset(0).error is ErrorCode.NONE
     assert scene.offset() == 0
