@@ -384,10 +384,14 @@ class ClassicGroupRequests:
         other = [] if stored is None or stored.consumer is None else stored.kind_to_forget()
         return [*other, Entry(ClassicKey(group.name), group.value(ctx.wall))]
 
-    def rebalance(self, name: str, ctx: Context) -> None:
-        """Replace a generation that could not be written, or that no leader has computed."""
+    def rebalance(self, name: str, ctx: Context, leaving: str | None = None) -> None:
+        """Replace a generation that could not be written, or that no leader has computed. The member `leaving` is
+        removed first.
+        """
         group = self._groups.get(name)
         if group is not None and group.state is ClassicState.STABLE:
+            if leaving is not None:
+                self._remove(group, {leaving: f"{leaving} left"}, ctx)
             self._prepare(group, ctx)
             self._maybe_complete(group, ctx)
 

@@ -127,7 +127,7 @@ class ConsumerGroupHeartbeats:
         """Handle a heartbeat. Raises `GroupRequestRefused`."""
         request = _with_member_id(request, ctx)
         self._check(group, request)
-        if self._order.late((request.group, request.member), request.sequence):
+        if self.is_overtaken(request):
             return
         if request.member_epoch < JOINING:
             self._leave(group, sender, request, ctx)
@@ -151,6 +151,10 @@ class ConsumerGroupHeartbeats:
             self._plan(draft, request, ctx)
         self._unanswered(group, request.member)
         self.conclude(group, draft, ctx, waiting)
+
+    def is_overtaken(self, request: GroupHeartbeat) -> bool:
+        """Whether this heartbeat or a newer one of its member was seen before."""
+        return self._order.late((request.group, request.member), request.sequence)
 
     def try_request(self, group: Group, request: GroupHeartbeat, ctx: Context) -> None:
         """Raise `GroupRequestRefused` if this group, which has only classic members, would refuse the heartbeat."""
@@ -336,15 +340,7 @@ class ConsumerGroupHeartbeats:
             draft.remove([request.member], "left")
         else:
             draft.leave_for_a_while(request.member, member)
-        done = GroupHeartbeatDone(
-            request.id,
-            ErrorCode.NONE,
-            "",
-            member=request.member,
-            member_epoch=request.member_epoch,
-            sequence=request.sequence,
-        )
-        self.conclude(group, draft, ctx, replies=[(sender, done)])
+        self.conclude(group, draft, ctx, replies=[(sender, left(request))])
 
     def topics_moved(self, group: Group, ctx: Context) -> None:
         """Topics were created, deleted or extended: start a new assignment if this concerns the group."""
@@ -418,9 +414,10 @@ class ConsumerGroupHeartbeats:
         between two assignments, and all assignments together cost only a few times as much as the last one.
         """
         last = self._assigned_at.get(name)
-        if last is None or members <= self.settings.small_group:
-            return Millis(0)
-        return Millis(last + min(members * self.settings.interval_per_member_ms, MAX_ASSIGNMENT_INTERVAL_MS))
+        pause = self.settings.assignment_interval_ms
+        if members > self.settings.small_group:
+            pause = max(pause, min(members * self.settings.interval_per_member_ms, MAX_ASSIGNMENT_INTERVAL_MS))
+        return Millis(last + pause if last is not None and pause else 0)
 
     def _schedule_assignment(self, draft: ConsumerGroupDraft, due: Millis, ctx: Context) -> list[str]:
         """Schedule the assignment if it was not made now. Return the causes of the assignment."""
@@ -586,6 +583,18 @@ class ConsumerGroupHeartbeats:
         self._revocations.drop(place)
         self._classic_step_deadlines.drop(place)
         self._last_replies.pop(place, None)
+
+
+def left(request: GroupHeartbeat) -> GroupHeartbeatDone:
+    """Return the answer to a member that leaves."""
+    return GroupHeartbeatDone(
+        request.id,
+        ErrorCode.NONE,
+        "",
+        member=request.member,
+        member_epoch=request.member_epoch,
+        sequence=request.sequence,
+    )
 
 
 def _reported_ownership(request: GroupHeartbeat) -> ReportedOwnership:

@@ -9,6 +9,10 @@ changes its owner in a conversion. `mixed_group_requests` serves the classic mem
 
 The way back waits until the group is stable. Then all members have the same epoch, which becomes the generation, and
 every partition has an owner. So no commit is refused, and the stored generation is complete if the coordinator fails.
+
+A stable group also goes back at once when its last member of the heartbeat protocol leaves. The stored generation still
+lists that member, as it lists a classic member that has left. If the coordinator fails before the next generation, the
+session of that member ends, and the others get its partitions.
 """
 
 from __future__ import annotations
@@ -104,19 +108,20 @@ def _stays_classic(group: ClassicGroup, why: str) -> GroupRequestRefused:
 
 
 def downgraded(name: str, state: ConsumerGroup, topics: Topics) -> ClassicValue:
-    """Return a stable consumer group, whose members all use the classic protocol, as a generation."""
+    """Return a stable consumer group as a generation. A member of the heartbeat protocol must be leaving."""
     group = ClassicGroup(name)
+    model = next(member.classic for member in state.members.values() if member.classic is not None)
     for member_id, member in state.members.items():
-        assert member.classic is not None, f"{member_id} uses the heartbeat protocol"
+        classic = member.classic or model
         group.add(
             LiveMember(
                 member_id,
-                member.instance,
+                member.instance if member.classic else "",
                 member.client_id,
                 member.host,
                 member.rebalance_timeout_ms,
-                member.classic.session_timeout_ms,
-                member.classic.protocols,
+                classic.session_timeout_ms,
+                classic.protocols,
                 member.grace_ms,
                 assignment_of(member, topics),
             )

@@ -16,11 +16,11 @@ from ..events.groups import GroupConverted
 from ..kernel import Address, Context
 from ..messages.classic_groups import ClassicHeartbeat
 from ..messages.group_admin import CLASSIC, CONSUMER
-from ..messages.groups import GroupHeartbeat, GroupRequest
+from ..messages.groups import LEAVING, GroupHeartbeat, GroupReply, GroupRequest
 from .classic_checks import mixed_member, rebalancing
 from .classic_group import ClassicGroup
 from .classic_group_requests import ClassicGroupRequests
-from .consumer_group_heartbeats import ConsumerGroupHeartbeats
+from .consumer_group_heartbeats import ConsumerGroupHeartbeats, left
 from .coordinator_result import CoordinatorResult, CoordinatorShard, refusal
 from .migration import downgraded, upgraded
 from .mixed_group_requests import MixedGroupRequests
@@ -49,6 +49,8 @@ class ProtocolSwitch:
         live = self._classic.live(group.name)
         if live is not None and live.members:
             self._upgrade(group, live, sender, request, ctx)
+        elif group.consumer is not None and self._leaves_last(group.name, group.consumer, request):
+            self._convert_back(group, group.consumer, (sender, left(request)), request.member, ctx)
         else:
             self._classic.forget(group.name)
             self._heartbeats.on_request(group, sender, request, ctx)
@@ -58,7 +60,11 @@ class ProtocolSwitch:
         state = group.consumer
         if state is None or not state.members:
             self._classic.serve(group, sender, request, ctx)
-        elif isinstance(request, ClassicHeartbeat) and self._may_downgrade(group.name, state):
+        elif (
+            isinstance(request, ClassicHeartbeat)
+            and state.classic_members == len(state.members)
+            and self._at_rest(group.name, state)
+        ):
             self._downgrade(group, state, sender, request, ctx)
         else:
             self._mixed.serve(group, sender, request, ctx)
@@ -91,30 +97,43 @@ class ProtocolSwitch:
         event = GroupConverted(group=name, protocol=CONSUMER, members=after.size, cause=cause)
         self._shard.write(name, CoordinatorResult(entries, (), [event], applied), ctx, refused)
 
-    def _may_downgrade(self, name: str, state: ConsumerGroup) -> bool:
-        if state.classic_members < len(state.members) or not state.stable:
+    def _at_rest(self, name: str, state: ConsumerGroup) -> bool:
+        return state.stable and not any(self._heartbeats.awaits_step((name, member)) for member in state.members)
+
+    def _leaves_last(self, name: str, state: ConsumerGroup, request: GroupHeartbeat) -> bool:
+        """Whether this request leaves only classic members in a group that is at rest."""
+        if request.member_epoch != LEAVING or not 0 < state.classic_members == len(state.members) - 1:
             return False
-        return not any(self._heartbeats.awaits_step((name, member)) for member in state.members)
+        member = state.members.get(request.member)
+        if member is None or member.classic is not None or not self._at_rest(name, state):
+            return False
+        return not self._heartbeats.is_overtaken(request)
 
     def _downgrade(
         self, group: Group, state: ConsumerGroup, sender: Address, request: ClassicHeartbeat, ctx: Context
+    ) -> None:
+        speaker = mixed_member(state, request, request.generation)
+        self._heartbeats.heard_from((group.name, request.member), speaker, sender, ctx)
+        again = rebalancing()
+        self._convert_back(group, state, (sender, refusal(request, again.error, again.reason)), None, ctx)
+
+    def _convert_back(
+        self, group: Group, state: ConsumerGroup, reply: tuple[Address, GroupReply], leaving: str | None, ctx: Context
     ) -> None:
         """Make the group a classic one, and start a rebalance. Its members then use their own assignor again, and have
         a leader that watches the topics.
         """
         name, members = group.name, list(state.members)
-        speaker = mixed_member(state, request, request.generation)
-        self._heartbeats.heard_from((name, request.member), speaker, sender, ctx)
 
         def applied(ctx: Context) -> None:
             self._classic.loaded([self._shard.groups[name]], ctx)
             for member in members:
                 self._heartbeats.sessions.hand_over((name, member), self._classic.sessions)
             self._heartbeats.forget_group(name, members)
-            self._classic.rebalance(name, ctx)
+            self._classic.rebalance(name, ctx, leaving)
 
         entries = [*group.kind_to_forget(), Entry(ClassicKey(name), downgraded(name, state, self._shard.topics))]
-        again = rebalancing()
-        replies = [(sender, refusal(request, again.error, again.reason))]
-        event = GroupConverted(group=name, protocol=CLASSIC, members=len(members), cause="all its members use it")
-        self._shard.write(name, CoordinatorResult(entries, replies, [event], applied), ctx, None)
+        event = GroupConverted(
+            group=name, protocol=CLASSIC, members=state.classic_members, cause="all its members use it"
+        )
+        self._shard.write(name, CoordinatorResult(entries, [reply], [event], applied), ctx, None)

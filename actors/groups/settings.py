@@ -20,6 +20,7 @@ class GroupCoordinatorSettings(msgspec.Struct, frozen=True):
     observed_ms: int = 3_600_000
     small_group: int = 20  # up to this number of members, each change leads to a new assignment at once
     interval_per_member_ms: int = 1  # the pause between two assignments of a larger group, per member
+    assignment_interval_ms: int = 0  # the least pause between two assignments of any group
     forgotten_ms: int = 600_000  # a group without members and offsets is deleted after this time, as in Kafka
     max_groups: int = 100_000  # per broker; they take about 150 MB of memory
     # Per group; with more, one assignment would take over 0.1 s and delay the broker's other work.

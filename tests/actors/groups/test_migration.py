@@ -302,3 +302,40 @@ def test_only_the_record_of_a_classic_member_has_an_additional_field(scene: Scen
     records = decode_batch(scene.batches[-1][2])
     fields = [len(msgspec.msgpack.decode(record.value)) for record in records if b"member" in record.key]
     assert sorted(fields) == [17, 18]
+
+
+@pytest.mark.parametrize("cooperative", [False, True])
+@pytest.mark.parametrize("then", ["nothing", "failover", "repetition", "unwritten"])
+def test_a_group_is_classic_as_soon_as_its_last_new_member_has_left(scene: Scene, cooperative: bool, then: str) -> None:
+    p, q, a = Old(scene, "p", cooperative), Old(scene, "q", cooperative), New(scene, "a")
+    assert run(p, q, a) == [2, 2, 2]
+    if then == "unwritten":
+        scene.refuses = ErrorCode.NOT_ENOUGH_REPLICAS
+        assert a.beat(member_epoch=-1).error is ErrorCode.COORDINATOR_NOT_AVAILABLE
+        scene.refuses = ErrorCode.NONE
+    assert a.beat(member_epoch=-1).error is ErrorCode.NONE
+    assert (picture(scene).kind, len(picture(scene).members)) == ("classic", 2)
+    assert p.commit(4).error is ErrorCode.NONE
+    if then == "failover":
+        fail_over(scene)
+    if then == "repetition":
+        assert a.beat(member_epoch=-1).error is ErrorCode.UNKNOWN_MEMBER_ID
+    assert run(p, q, ms=1_000 if then == "failover" else 0) == [3, 3]
+    assert (picture(scene).kind, picture(scene).state) == ("classic", "Stable")
+
+
+def test_assignments_keep_their_distance() -> None:
+    scene = Scene(GroupCoordinatorSettings(assignment_interval_ms=1_000, heartbeat_ms=700))
+    a, b = New(scene, "a"), New(scene, "b")
+    assert run(a, b) == [6, 0]
+    scene.sleep(1_000)
+    assert run(a, b) == [3, 3] and a.beat(wait_ms=0).heartbeat_ms == 700
+
+
+def test_each_protocol_has_its_own_group_size() -> None:
+    scene = Scene(GroupCoordinatorSettings(classic_group_size=1, consumer_group_size=2))
+    p, q, a, b = Old(scene, "p"), Classic(scene, "q"), New(scene, "a"), New(scene, "b")
+    run(p)
+    assert q.join().error is ErrorCode.GROUP_MAX_SIZE_REACHED
+    assert run(p, a) == [3, 3]
+    assert b.beat().error is ErrorCode.GROUP_MAX_SIZE_REACHED
