@@ -31,6 +31,7 @@ from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica
 from ..replication.retention import trim
 from .served_partitions import ServedPartitions
+from .writes import FLUSH_TIMEOUT_MS
 
 HIGH_WATERMARK = -1
 MAX_WAITING = 10_000
@@ -101,7 +102,9 @@ class RecordDeletion:
             self._last_id += 1
             self._waiting[self._last_id] = _Waiting(sender, request.id, wanted.partition, offset)
             self._waiting_by_partition.setdefault(wanted.partition, {})[self._last_id] = None
-            ctx.set_timer(DeletionTimer(self._last_id), max(1, request.timeout_ms))
+            # The timeout is for followers. Kafka answers at once if there are none, so clients may send any timeout.
+            least_ms = 1 if self._running_followers(replica) else FLUSH_TIMEOUT_MS
+            ctx.set_timer(DeletionTimer(self._last_id), max(least_ms, request.timeout_ms))
             if offset <= self._durable_everywhere(replica):
                 self.progressed(replica, ctx)
         if refused:
@@ -167,13 +170,15 @@ class RecordDeletion:
 
     def _durable_everywhere(self, replica: Replica) -> int:
         """Return the smallest durable log start of this leader and of all replicas whose brokers are running."""
-        image, leading = self._metadata.image, replica.leading
+        leading = replica.leading
+        followers = [] if leading is None else map(leading.durable_start, self._running_followers(replica))
+        return min([replica.log.durable_start, *followers])
+
+    def _running_followers(self, replica: Replica) -> list[int]:
+        image = self._metadata.image
         state = image.partitions.get(replica.partition)
-        starts = [replica.log.durable_start]
-        if state is not None and leading is not None:
-            up = [b for b in state.replicas if b != self._me and b in image.brokers and not image.brokers[b].fenced]
-            starts += [leading.durable_start(broker) for broker in up]
-        return min(starts)
+        replicas = () if state is None else state.replicas
+        return [b for b in replicas if b != self._me and b in image.brokers and not image.brokers[b].fenced]
 
     def _answer(self, number: int, answer: DeletedPartition, ctx: Context) -> None:
         waiting = self._waiting.pop(number)

@@ -331,3 +331,12 @@ def test_one_deletion_more_than_may_wait_is_refused() -> None:
     for _ in range(MAX_WAITING):
         assert bench.delete(2) is None
     assert bench.delete(2).error is ErrorCode.THROTTLING_QUOTA_EXCEEDED
+
+
+@pytest.mark.parametrize("followers", [True, False])
+def test_the_timeout_is_for_followers_and_not_for_the_own_flush(followers: bool) -> None:
+    bench = Bench()
+    if not followers:
+        bench.image.apply([BrokerFenced(b, bench.image.brokers[b].epoch) for b in (2, 3)], bench.image.end)
+    bench.deletion.delete(ASKER, DeleteRecords(7, 0, [DeletePartition(P0, 0, 2)]), bench.ctx)
+    assert (bench.ctx.timers[DeletionTimer(1)] <= bench.ctx.now + 1) == followers
