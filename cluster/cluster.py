@@ -26,10 +26,10 @@ from ..client.arguments import FOREVER, ConfigValue, as_amount
 from ..client.errors import BarnabasError
 from ..client.internals.fork_guard import ForkGuard
 from ..client.internals.signatures import checked
-from .config.broker_configs import with_topic_defaults
+from .config.broker_configs import with_like, with_topic_defaults
 from .config.loading import ClusterConfig, load, local
 from .config.overrides import Topics, with_broker_configs, with_topics
-from .config.settings import Faults, LinkKind
+from .config.settings import Faults, Like, LinkKind
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
 from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
@@ -75,9 +75,11 @@ class Cluster:
         faults: Faults | None = None,
         broker_configs: Mapping[str, object] | None = None,
         topics: Topics | None = None,
+        like: Like | None = None,
     ) -> None:
-        """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults` and `broker_configs`
-        override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
+        """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults`, `like` and
+        `broker_configs` override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
+        With `like="kafka"`, the cluster has the defaults and bounds of Apache Kafka.
 
         The start creates those of `topics` that do not exist: `["orders", "payments:6"]`, or `{"payments": 6}`, or with
         the keys of [[topic]], `{"users": {"partitions": 3, "configs": {"cleanup.policy": "compact"}}}`.
@@ -86,7 +88,9 @@ class Cluster:
         if config is None:
             config = local(brokers)
         elif not isinstance(config, ClusterConfig):
-            config = load(config)
+            config = load(config, like)
+        if like is not None:
+            config = with_like(config, like)
         if links is not None:
             config = replace(config, cluster=replace(config.cluster, links=links))
         if faults is not None:

@@ -6,7 +6,7 @@ repair could undo everything that a test can do, for example advancing the time.
 """
 
 from collections.abc import Generator, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -14,7 +14,6 @@ import pytest
 
 from ..client import Admin
 from ..client.arguments import as_whole
-from ..client.errors import UnknownTopic
 from ..cluster.cluster import Cluster
 from ..cluster.config.loading import MAX_BROKERS, local
 from ..cluster.config.overrides import for_chaos
@@ -22,7 +21,7 @@ from ..cluster.directory.discovery import existing
 from ..cluster.directory.event_file import Tails
 from ..cluster.directory.layout import FormattedCluster
 from ..cluster.event_summary import summarize
-from .topics import create_on_all_replicas, unique_name
+from .topics import create_on_all_replicas, unique_name, unless_gone_or_kept
 
 SHARED_DIRECTORY = "barnabas_directory"  # a key of `workerinput`
 REPORTED_LINES = 200
@@ -60,7 +59,10 @@ class Fixtures:
             return self._session
         with _wrong_options("the ini options of the fixture `kafka`"):
             cluster = Cluster(
-                self._brokers(), broker_configs=self._configs(), isolation=self._config.getini("kafka_isolation")
+                self._brokers(),
+                broker_configs=self._configs(),
+                isolation=self._config.getini("kafka_isolation"),
+                like=self._config.getini("kafka_like"),
             )
         self._session = self._open.enter_context(cluster).formatted
         return self._session
@@ -80,6 +82,7 @@ class Fixtures:
                 config=for_chaos(local(as_whole("brokers", options.get("brokers", 3), 1, MAX_BROKERS))),
                 broker_configs={**self._configs(), **(options.get("configs") or {})},
                 isolation=options.get("isolation", self._config.getini("kafka_isolation")),
+                like=self._config.getini("kafka_like"),
             )
         with cluster:
             request.node.stash[_OWN_CLUSTER] = cluster.formatted
@@ -102,7 +105,7 @@ class Fixtures:
             self._admin = self._open.enter_context(Admin(session.bootstrap))
         create_on_all_replicas(self._admin, name, **options)
         yield name
-        with suppress(UnknownTopic):  # the test has deleted it
+        with unless_gone_or_kept():
             self._admin.delete_topic(name)
 
     def _brokers(self) -> int:

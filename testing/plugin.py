@@ -41,6 +41,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("kafka_brokers", "the number of brokers of the fixture `kafka`", default="3")
     parser.addini("kafka_configs", "broker configs of Kafka fixtures, one NAME=VALUE in each line", type="linelist")
     parser.addini("kafka_isolation", "whether each Kafka broker is a `process` or a `thread`", default="process")
+    parser.addini(
+        "kafka_like", "with `kafka`, Kafka fixtures have the defaults and bounds of Apache Kafka", default="barnabas"
+    )
     parser.addini("kafka_shared", "whether all xdist workers share the fixture `kafka`", type="bool", default=False)
 
 

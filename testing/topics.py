@@ -3,12 +3,13 @@
 import os
 import re
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
+from ..actors.errors import ErrorCode
 from ..actors.messages.envelope import Partition
 from ..client import Admin
 from ..client.arguments import ConfigValue
-from ..client.errors import UnknownTopic
+from ..client.errors import BarnabasError, UnknownTopic
 from ..cluster.cluster import Cluster
 from ..cluster.launch.readiness import wait_until
 
@@ -23,8 +24,18 @@ def temporary_topic(
     try:
         yield name
     finally:
-        with suppress(UnknownTopic):  # the test has deleted it
+        with unless_gone_or_kept():
             cluster.delete_topic(name)
+
+
+@contextmanager
+def unless_gone_or_kept() -> Iterator[None]:
+    """Let the deletion of a topic fail if the test has deleted it, or if `delete.topic.enable` is false."""
+    try:
+        yield
+    except BarnabasError as error:
+        if not isinstance(error, UnknownTopic) and error.code is not ErrorCode.POLICY_VIOLATION:
+            raise
 
 
 def unique_name(test: str) -> str:

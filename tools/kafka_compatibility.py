@@ -46,8 +46,11 @@ def table() -> str:
 def differences() -> str:
     """Return the table of the differences that the conformance check allows."""
     known = tomllib.loads(DIFFERENCES.read_text())["difference"]
-    rows = [f"| {difference['what']} | {difference['noticed_by']} |" for difference in known]
-    return "\n".join(["| difference | client program that notices it |", "| --- | --- |", *rows])
+    rows = [
+        f"| {each['what']} | {each['noticed_by']} | {'no' if each.get('default_only') else 'yes'} |" for each in known
+    ]
+    head = '| difference | client program that notices it | remains with `like = "kafka"` |'
+    return "\n".join([head, "| --- | --- | --- |", *rows])
 
 
 def page() -> str:

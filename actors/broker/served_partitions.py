@@ -30,6 +30,10 @@ class ServedPartitions:
         self._lifecycle = lifecycle
         self._stopping = stopping
 
+    @property
+    def like_kafka(self) -> bool:
+        return self._metadata.image.like_kafka
+
     def find(self, partition: Partition, leader_epoch: int, ctx: Context) -> Replica | ErrorCode:
         """Return the replica if it may serve a request as leader now, otherwise an error. The leader epoch must match
         exactly. The lease must be valid, because without it another broker may already be the leader.

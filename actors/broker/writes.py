@@ -155,6 +155,9 @@ class Writes:
         settings = log.settings
         try:
             header = check_incoming(data, min(replica.max_message_bytes, settings.max_batch_bytes))
+            if len(data) > settings.segment_bytes and self._served_partitions.like_kafka:
+                reason = f"the batch has {len(data)} bytes, more than segment.bytes ({settings.segment_bytes})"
+                return ProducedBatch(partition, ErrorCode.RECORD_LIST_TOO_LARGE, reason=reason)
             first = self._known(leading, header, request, ctx)
             if first is None:  # a duplicate was valid when it was written, even if its timestamps are too old by now
                 validate_batch(
@@ -182,9 +185,11 @@ class Writes:
             except DiskFull as error:
                 return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error), refused=True)
             touched[partition] = replica
-        time = time if rules.append_time else -1
+        if not (rules.append_time or (first is not None and self._served_partitions.like_kafka)):
+            time = -1  # Kafka names a time for every repeated batch
         if request.acks == -1:
-            deadline = Millis(ctx.now + max(1, request.timeout_ms))
+            alone = request.kafka_client and leading.commits_at_flush  # Kafka would answer at once, with any timeout
+            deadline = Millis(ctx.now + max(FLUSH_TIMEOUT_MS if alone else 1, request.timeout_ms))
         elif request.acks == 1 and leading.commits_at_flush and len(self.purgatory) < MAX_PARKED_ACKS:
             # In Kafka, a leader without followers commits a record before it answers. So a client finds its record
             # below the next high watermark that it asks for.

@@ -35,7 +35,7 @@ from ..messages.admin import (
 )
 from ..metadata import broker_configs, topic_configs
 from ..metadata.broker_config_table import TABLE, TOPIC_NAMES, Row, Verdict, row_of
-from ..metadata.broker_configs import ALL_BROKERS, AT_LEVEL_1, FOR_ALL
+from ..metadata.broker_configs import ALL_BROKERS, AT_LEVEL_1, FOR_ALL, STATIC_IN_KAFKA
 from ..metadata.config_definition import QUOTED, ConfigDefinition, items
 from ..metadata.image import MetadataImage
 from ..metadata.internal_topics import INTERNAL_TOPICS
@@ -43,6 +43,8 @@ from ..metadata.records import BrokersConfigured, ClusterDefaults, MetadataRecor
 from ..metadata.topic_configs import TopicConfigs
 from .admin_requests import NO_TOPIC, AdminRequestRefused, AdminResult, topic_named
 from .partition_elections import settle
+
+KAFKA_SEGMENT_BYTES = 1 << 20  # the smallest segment that Kafka accepts
 
 _BROKER_NAMES = {topic: broker for broker, topic in TOPIC_NAMES.items()}
 
@@ -80,8 +82,20 @@ def alter_configs(image: MetadataImage, request: AlterConfigs) -> AdminResult:
             raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, reason)
         record = BrokersConfigured(broker, after)
         of = "all brokers" if broker == ALL_BROKERS else f"broker {broker}"
+    check_kafka_bounds(image, dict(after.items() - before.items()))
     records = [] if after == before else [record, *_after_lower_min_insync(image, record)]
     return AdminResult(records, f"a client altered the configs of {of}", topic_id, tried=request.validate_only)
+
+
+def check_kafka_bounds(image: MetadataImage, configs: Mapping[str, str]) -> None:
+    """If the cluster is like Kafka, raise `AdminRequestRefused` for valid new values that Kafka would refuse."""
+    for name, value in sorted(configs.items()) if image.like_kafka else ():
+        if name in ("segment.bytes", "log.segment.bytes") and int(value) < KAFKA_SEGMENT_BYTES:
+            reason = f"{name} must be at least {KAFKA_SEGMENT_BYTES} in a cluster that is like Kafka, not {value}."
+            raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, reason)
+        if name in STATIC_IN_KAFKA:
+            reason = f"{name} cannot change at run time in a cluster that is like Kafka: set it in the cluster file."
+            raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, reason)
 
 
 def fixed_at_start(changes: Iterable[ConfigChange]) -> str | None:

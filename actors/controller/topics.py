@@ -20,6 +20,7 @@ from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..metadata.state import TopicState
 from ..metadata.topic_configs import normalized, validate
 from .admin_requests import NO_TOPIC, AdminRequestRefused, AdminResult, topic_named
+from .configs import check_kafka_bounds
 from .creations import Creations, unified
 from .isr_changes import broker_error
 from .placement import Candidate, place
@@ -204,6 +205,7 @@ def _validated_counts(image: MetadataImage, request: CreateTopic, creations: Cre
     problems = validate(request.configs)
     if problems:
         raise AdminRequestRefused(ErrorCode.INVALID_CONFIG, " ".join(problems))
+    check_kafka_bounds(image, normalized(request.configs))
     return replication, partitions
 
 

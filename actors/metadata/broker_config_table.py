@@ -161,6 +161,10 @@ _OBEYED = (
         _int("fetch.max.bytes", 57_671_680, low=1024),
     ),
     _obeyed(
+        "The least time between two assignments of a KIP-848 group.",
+        _int("group.consumer.assignment.interval.ms", 1000, low=0, default="0"),
+    ),
+    _obeyed(
         "The interval between the heartbeats of a KIP-848 member. A third of the session is the most, and the default.",
         _int("group.consumer.heartbeat.interval.ms", 5000, low=1, default=""),
     ),
@@ -724,7 +728,6 @@ _HARMLESS = (
         "No effect: brokers do this work when it is due, at their own pace.",
         _int("delete.records.purgatory.purge.interval.requests", 1),
         _int("fetch.purgatory.purge.interval.requests", 1000),
-        _int("group.consumer.assignment.interval.ms", 1000, low=0, dynamic=True),
         _flag("group.consumer.assignor.offload.enable", "true", dynamic=True, internal=True),
         _int("group.consumer.max.assignment.interval.ms", 15_000, low=0),
         _int("group.consumer.min.assignment.interval.ms", 0, low=0),

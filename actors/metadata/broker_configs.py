@@ -34,6 +34,9 @@ DEFINITIONS = {name: row for name, row in TABLE.items() if row.dynamic}
 FOR_ALL = frozenset({LEADER_BALANCE, LEADER_BALANCE_EVERY, LEADER_IMBALANCE, *TOPIC_NAMES})
 """Configs that can only be set for all brokers together."""
 
+STATIC_IN_KAFKA = frozenset({LEADER_BALANCE, LEADER_BALANCE_EVERY, LEADER_IMBALANCE, RETENTION_CHECK})
+"""Configs that can be changed at run time here, but not in Kafka."""
+
 AT_LEVEL_1 = FOR_ALL | {
     *(MOVE_RATE, DEDUPE_BUFFER, PRODUCER_EXPIRATION, RETENTION_CHECK),
     *("leader.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"),

@@ -102,6 +102,10 @@ class MetadataImage:
         topic = self.topics.get(topic_id)
         return self._deleted_names.get(topic_id) if topic is None else topic.name
 
+    def deleted_recently(self, names: Iterable[str]) -> set[str]:
+        """Return those names that a deleted topic had. As with `last_name`, no decision may depend on this."""
+        return set(names).intersection(self._deleted_names.values())
+
     def partitions_of(self, topic_id: TopicId) -> list[PartitionState]:
         """Return a topic's partitions in order. The topic must exist."""
         return [self.partitions[Partition(topic_id, index)] for index in range(self.topics[topic_id].partitions)]

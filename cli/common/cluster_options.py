@@ -26,6 +26,11 @@ def add_cluster_options(parser: Parser) -> None:
         metavar="NAME:PARTITIONS",
         help="create this topic if it does not exist; may be repeated",
     )
+    parser.add_argument(
+        "--like",
+        choices=("kafka", "barnabas"),
+        help="with `kafka`, take the defaults and bounds of Apache Kafka, so that tests fail as they would there",
+    )
     parser.add_argument("--chaos", action="store_true", help="allow all faults, and connect the nodes through a proxy")
 
 
@@ -41,17 +46,20 @@ def named_config(arguments: argparse.Namespace) -> "ClusterConfig":
             raise WrongUsage(f"--brokers is {arguments.brokers}, expected at most {MAX_BROKERS}")
         return local(arguments.brokers)
     if name is None:
-        return load(default_config_path())
+        return load(default_config_path(), arguments.like)
     path = Path(name)
     if name == path.stem and (not path.exists() or (path.is_dir() and (CONFIGS / f"{name}.toml").is_file())):
-        return load(default_config_path(name))
-    return load(name)
+        return load(default_config_path(name), arguments.like)
+    return load(name, arguments.like)
 
 
 def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":
-    """Apply --kafka, --topic and --chaos."""
+    """Apply --kafka, --topic, --like and --chaos."""
+    from ...cluster.config.broker_configs import with_like
     from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_topics
 
+    if arguments.like is not None:
+        config = with_like(config, arguments.like)
     if arguments.topic:
         config = with_topics(config, arguments.topic)
     if arguments.kafka is not None:

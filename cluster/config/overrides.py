@@ -10,7 +10,7 @@ from msgspec.structs import asdict, replace
 
 from ...actors.metadata.broker_config_table import TABLE
 from .addresses import Endpoint
-from .broker_configs import applied, with_like
+from .broker_configs import applied
 from .loading import configs_as_text
 from .rules import problems
 from .settings import ClusterConfig, Topic
@@ -26,11 +26,6 @@ VARIABLES = {f"KAFKA_{name.upper().replace('.', '_')}": name for name, row in TA
 def with_broker_configs(config: ClusterConfig, configs: Mapping[str, object]) -> ClusterConfig:
     """Set broker configs by Kafka's names. Values may be text, as in `server.properties`."""
     return _checked(applied(config, configs))
-
-
-def like_kafka(config: ClusterConfig) -> ClusterConfig:
-    """Take the defaults and bounds of Apache Kafka."""
-    return _checked(with_like(config, "kafka"))
 
 
 def with_variables(config: ClusterConfig, environment: Mapping[str, object]) -> ClusterConfig:

@@ -198,6 +198,7 @@ def group_settings(formatted: FormattedCluster) -> GroupCoordinatorSettings:
         session_ms=timing.consumer_session_ms,
         grace_ms=timing.consumer_grace_ms,
         heartbeat_ms=number("group.consumer.heartbeat.interval.ms") or None,
+        assignment_interval_ms=number("group.consumer.assignment.interval.ms"),
         min_session_ms=number("group.min.session.timeout.ms"),
         max_session_ms=number("group.max.session.timeout.ms"),
         join_delay_ms=number("group.initial.rebalance.delay.ms"),

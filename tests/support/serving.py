@@ -26,6 +26,7 @@ class Serving:
         flush(log)
         self.replica.hw = log.end
         self.refusal: ErrorCode | None = None
+        self.like_kafka = False
         self.failures: list[Exception] = []
         self.appended: list[Partition] = []
 

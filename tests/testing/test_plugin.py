@@ -116,6 +116,19 @@ def test_wrong_markers_are_explained(report):
     assert "3 failed, 5 passed, 2 errors" in report
 
 
+@pytest.mark.long
+def test_the_ini_option_makes_both_fixtures_like_kafka(tmp_path):
+    tests = """
+        from confluent_kafka.admin import AdminClient, NewTopic
+        def test_small_segments(kafka, kafka_cluster):
+            for servers in (kafka, kafka_cluster.kafka):
+                admin = AdminClient({"bootstrap.servers": servers})
+                future = admin.create_topics([NewTopic("t", 1, config={"segment.bytes": "99"})])["t"]
+                assert "like Kafka" in str(future.exception(60))
+    """
+    assert "1 passed" in run(tmp_path, tests, ini="kafka_like = kafka\nkafka_brokers = 1\nkafka_isolation = thread")
+
+
 def test_a_suite_without_the_fixtures_imports_only_the_plugin(tmp_path):
     tests = """
         import sys

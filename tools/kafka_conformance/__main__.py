@@ -3,6 +3,7 @@
     python tools/kafka_conformance             # compares with the recorded answers of Kafka; needs no Java
     python tools/kafka_conformance Fetch       # only these APIs
     python tools/kafka_conformance --cluster   # asks a broker that is neither controller nor coordinator
+    python tools/kafka_conformance --like kafka  # in a cluster that is like Kafka, where fewer differences remain
     python tools/kafka_conformance --record    # starts Apache Kafka and records its answers first
 
 The check covers each API and version that Barnabas advertises. It fails if it finds a difference that
@@ -31,6 +32,7 @@ from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, internal_top
 from barnabas.bench.apache_kafka import VERSION, ApacheKafka, KafkaUnavailable
 from barnabas.cluster.config import ClusterConfig, local
 from barnabas.cluster.config import load as load_config
+from barnabas.cluster.config.settings import Like
 from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
@@ -47,17 +49,17 @@ def offsets_partitions() -> int:
 
 
 @contextmanager
-def one_node() -> Iterator[tuple[str, str]]:
+def one_node(like: Like) -> Iterator[tuple[str, str]]:
     """Run one node. Yield the address of broker 1, and that of the coordinator."""
-    with _started(local(1)) as cluster:
+    with _started(local(1), like) as cluster:
         yield cluster.kafka, cluster.kafka
 
 
 @contextmanager
-def six_nodes() -> Iterator[tuple[str, str]]:
+def six_nodes(like: Like) -> Iterator[tuple[str, str]]:
     """Run three brokers and three controllers, with all groups at broker 2. Yield the addresses of brokers 1 and 2."""
     config = load_config(CONFIGS / "separate-controllers.toml")
-    with _started(replace(config, topic_defaults=replace(config.topic_defaults, replication=1))) as cluster:
+    with _started(replace(config, topic_defaults=replace(config.topic_defaults, replication=1)), like) as cluster:
         first, second, _ = cluster.kafka.split(",")
         with closing(Scene(first, second)) as scene:
             scene.until(lambda found: not found.coordinators[0].error_code, "FindCoordinator", coordinator_keys=["g"])
@@ -68,9 +70,15 @@ def six_nodes() -> Iterator[tuple[str, str]]:
         yield first, second
 
 
-def _started(config: ClusterConfig) -> Cluster:
-    timing = replace(config.timing, broker_session_ms=120_000)  # a busy machine must not change the leader epochs
-    return Cluster(config=replace(config, timing=timing), isolation="thread")
+def _started(config: ClusterConfig, like: Like) -> Cluster:
+    configs = {
+        "broker.session.timeout.ms": 120_000,  # a busy machine must not change the leader epochs
+        # Kafka had these values when its answers were recorded.
+        "group.initial.rebalance.delay.ms": 0,
+        "offsets.topic.num.partitions": offsets_partitions(),
+        "offsets.topic.replication.factor": 1,
+    }
+    return Cluster(config=config, isolation="thread", like=like, broker_configs=configs)
 
 
 def ask_all(address: str, coordinator: str, apis: list[AdvertisedApi]) -> Answers:
@@ -92,14 +100,17 @@ def ask_all(address: str, coordinator: str, apis: list[AdvertisedApi]) -> Answer
     return answers
 
 
-def problems(kafka: Answers, barnabas: Answers, *, complete: bool, cluster: bool) -> list[str]:
+def problems(kafka: Answers, barnabas: Answers, *, complete: bool, cluster: bool, like: Like) -> list[str]:
     """Return the differences without an explanation. For `complete` answers, add the explanations of nothing."""
     found: dict[str, list[int]] = defaultdict(list)
     for (api, case, version), answer in barnabas.items():
         for difference in differences(kafka.get((api, case, version), "not recorded"), answer):
             found[f"{api}, {case}, {difference}"].append(version)
     explained = tomllib.loads((HERE / "differences.toml").read_text())
-    known = explained["difference"] + (explained["topology"] if cluster else [])
+    known = [
+        difference for difference in explained["difference"] if like != "kafka" or not difference.get("default_only")
+    ]
+    known += explained["topology"] if cluster else []
     patterns = [re.compile(pattern) for difference in known for pattern in difference["patterns"]]
     lines = [f"{line} (versions {versions})" for line, versions in found.items()]
     new = [line for line in lines if not any(pattern.match(line) for pattern in patterns)]
@@ -111,6 +122,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("apis", nargs="*", metavar="API", help="the APIs to compare (default: all)")
     parser.add_argument("--cluster", action="store_true", help="run three brokers and three separate controllers")
+    parser.add_argument("--like", choices=("barnabas", "kafka"), default="barnabas", help="`like` of the cluster")
     parser.add_argument("--record", action="store_true", help="record Kafka's answers for all APIs first")
     parser.add_argument("--answers", type=Path, default=HERE / f"kafka-{VERSION}.jsonl", help="the recorded answers")
     arguments = parser.parse_args()
@@ -124,10 +136,14 @@ def main() -> int:
         except KafkaUnavailable as error:
             parser.exit(1, f"{error}\n")
     apis = [api for api in shown() if api.name in arguments.apis or not arguments.apis]
-    with six_nodes() if arguments.cluster else one_node() as (address, coordinator):
+    with (six_nodes if arguments.cluster else one_node)(arguments.like) as (address, coordinator):
         answers = ask_all(address, coordinator, apis)
     found = problems(
-        load(arguments.answers), answers, complete=not (arguments.apis or arguments.cluster), cluster=arguments.cluster
+        load(arguments.answers),
+        answers,
+        complete=not (arguments.apis or arguments.cluster),
+        cluster=arguments.cluster,
+        like=arguments.like,
     )
     versions = sum(api.newest - api.least + 1 for api in apis)
     print(*found, f"{len(answers)} requests, {len(apis)} APIs, {versions} versions: {len(found)} problems", sep="\n")

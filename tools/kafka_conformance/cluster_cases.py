@@ -77,6 +77,16 @@ def incremental_alter_configs(scene: Scene, version: int) -> Cases:
     yield "delete what is not set", _alteration(scene.topic, name="flush.ms", config_operation=DELETE)
     yield "append", _alteration(scene.topic, name="cleanup.policy", value="compact", config_operation=APPEND)
     yield "append to a number", _alteration(scene.topic, config_operation=APPEND)
+    for case, broker, name, value in (
+        ("harmless", "1", "log.cleaner.backoff.ms", "5"),
+        ("wrong value of a broker", "1", "log.cleaner.backoff.ms", "soon"),
+        ("small segments", "", "log.segment.bytes", "1024"),
+        ("static in Kafka", "", "log.retention.check.interval.ms", "5"),
+        ("static here", "", "max.connections", "500"),
+        ("unknown key of a broker", "", "unknown", "1"),
+        ("topic default of one broker", "1", "log.retention.ms", "5"),
+    ):
+        yield case, _alteration(broker, BROKER, name=name, value=value) | dict(validate_only=True)
 
 
 def list_config_resources(scene: Scene, version: int) -> Cases:

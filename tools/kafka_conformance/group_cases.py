@@ -78,6 +78,7 @@ def join_group(scene: Scene, version: int) -> Cases:
     yield UNKNOWN, _join(scene, scene.unknown, member_id="nobody")
     yield EMPTY, _join(scene, "")
     yield WRONG, _join(scene, scene.new_name(), session_timeout_ms=1)
+    yield "short session", _join(scene, scene.new_name(), session_timeout_ms=3000, group_instance_id="instance")
     yield "no member id", _join(scene, scene.new_name())
     yield "static", _join(scene, scene.new_name(), group_instance_id="instance")
     yield "unknown member", _join(scene, running, member_id="nobody")

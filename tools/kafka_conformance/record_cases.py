@@ -31,6 +31,8 @@ def produce(scene: Scene, version: int) -> Cases:
     yield "two batches", request(batch * 2)
     yield "wrong checksum", request(batch[:-2] + b"x\0")
     yield "too large", request(encode_batch([Record(None, bytes(1000))], timestamp=scene.now_ms))
+    if version == 11:
+        yield "larger than a segment", request(name=scene.new_topic({"internal.segment.bytes": "70"}))
     yield "no key for compaction", request(name=scene.compacted)
     producer = scene.new_producer()
     yield "first sequence", numbered(1, 0)
@@ -99,6 +101,7 @@ def delete_records(scene: Scene, version: int) -> Cases:
     yield "unknown partition", request(index=7)
     yield "compacted topic", request(scene.compacted, 0)
     yield "internal topic", request("__consumer_offsets", 0)
+    yield "no time", request(offset=2) | dict(timeout_ms=0)
 
 
 def init_producer_id(scene: Scene, version: int) -> Cases:

@@ -15,6 +15,12 @@ def metadata(scene: Scene, version: int) -> Cases:
     yield UNKNOWN, (unknown := request(scene.new_name()))
     if version < 4:  # these versions always create the topic
         scene.until(lambda found: not found.topics[0].error_code, "Metadata", **unknown)
+    if version == 13:
+        deleted = request(name := scene.new_topic())
+        scene.ask("DeleteTopics", topics=[dict(name=name)], timeout_ms=TIMEOUT_MS)
+        scene.until(lambda found: found.topics[0].error_code, "Metadata", **deleted)
+        yield "deleted", deleted | dict(allow_auto_topic_creation=True)
+        scene.until(lambda found: not found.topics[0].error_code, "Metadata", **deleted)
     yield EMPTY, request("")
     yield WRONG, request("no spaces")
     yield "duplicate", request(scene.topic, scene.topic)
@@ -59,6 +65,7 @@ def create_topics(scene: Scene, version: int) -> Cases:
     yield "no replicas", request(replication_factor=0)
     yield "too many replicas", request(replication_factor=4)
     yield "wrong config", request(configs=[dict(name="retention.ms", value="soon")])
+    yield "small segments", request(configs=[dict(name="segment.bytes", value="1024")]) | dict(validate_only=True)
     yield "null config", request(configs=[dict(name="retention.ms", value=None)])
     yield "assigned", assigned(1) | dict(validate_only=True)
     yield "unknown broker", assigned(9)

@@ -354,3 +354,11 @@ def test_lz4_is_accepted_only_as_java_consumers_can_read_it(pack, accepted):
     header = replace(parse_header(plain), attributes=LZ4)
     answer = bench.produce(rebuild(header, pack(bytes(plain[HEADER_SIZE:])), 1))
     assert answer.error is (ErrorCode.NONE if accepted else ErrorCode.INVALID_RECORD)
+
+
+def test_a_kafka_client_of_a_lone_replica_does_not_time_out_during_the_flush() -> None:
+    bench = Bench(isr=(1,))
+    bench.kafka = True
+    bench.send(batch("a"), acks=-1, timeout_ms=0)
+    bench.writes.purgatory.expire(Millis(bench.ctx.now + 1_000))
+    assert len(bench.writes.purgatory) == 1

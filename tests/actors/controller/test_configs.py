@@ -16,7 +16,7 @@ from barnabas.actors.messages.admin import (
     DescribeConfigs,
 )
 from barnabas.actors.metadata import broker_configs
-from barnabas.actors.metadata.records import ClusterDefaults
+from barnabas.actors.metadata.records import ClusterDefaults, LevelRaised
 from barnabas.actors.metadata.topic_configs import validate
 from support.administered import CLIENT, Administered
 from support.config_changes import changes
@@ -260,3 +260,36 @@ def test_fewer_replicas_suffice_at_once_when_the_file_says_so() -> None:
     assert any(state.elr for state in scene.image.partitions.values())
     scene.restart_with({"min.insync.replicas": "1"})
     assert not any(state.elr for state in scene.image.partitions.values())
+
+
+def test_a_config_that_the_last_release_lacks_is_stored_only_from_level_2() -> None:
+    scene = Scene()
+    assert "from cluster level 2" in scene.alter_broker("1", "set log.cleaner.backoff.ms 5").reason
+    assert scene.image.broker_configs == {}
+    scene.image.apply([LevelRaised(2)], scene.image.end)
+    scene.alter_broker("1", "set log.cleaner.backoff.ms 5")
+    assert scene.entry("log.cleaner.backoff.ms", "broker", "1").value == "5"
+
+
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        ("set ssl.keystore.password hunter2", "is refused: there is no TLS"),
+        ("set listener.name.a.ssl.key.password hunter2", "is refused"),
+        ("set authorizer.class.name hunter2", "is refused: there is no authorizer"),
+        ("set log.retention.hours 1", "is read from the cluster file"),
+        ("set log.dirs /data", "is read from the cluster file"),
+    ],
+)
+def test_a_broker_config_that_would_be_ignored_is_refused(change: str, words: str) -> None:
+    reason = Scene().alter_broker("", change).reason
+    assert words in reason and "hunter2" not in reason
+
+
+def test_like_kafka_only_new_values_must_keep_its_bounds() -> None:
+    scene = Scene()
+    scene.alter("set segment.bytes 1024")
+    scene.image.static_configs = {broker_configs.LIKE_KAFKA: "true"}
+    assert scene.alter("set retention.ms 5").error is ErrorCode.NONE
+    assert "at least 1048576" in scene.alter("set segment.bytes 1048575").reason
+    assert scene.alter("set segment.bytes 1048576").error is ErrorCode.NONE

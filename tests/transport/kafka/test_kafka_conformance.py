@@ -25,6 +25,19 @@ def test_so_does_a_broker_that_is_neither_controller_nor_coordinator():
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.long
+def test_a_cluster_like_kafka_has_only_the_differences_that_remain():
+    done = check("--like", "kafka")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_like_kafka_removes_differences() -> None:
+    known = tomllib.loads((TOOL / "differences.toml").read_text())["difference"]
+    assert sum(not difference.get("default_only") for difference in known) <= 7
+    done = check("--like", "kafka", "ApiVersions", "IncrementalAlterConfigs")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def test_at_most_twenty_differences_remain() -> None:
     assert len(tomllib.loads((TOOL / "differences.toml").read_text())["difference"]) <= 20
 

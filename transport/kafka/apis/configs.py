@@ -40,7 +40,7 @@ from ..messages.describe_configs import (
 )
 from ..messages.incremental_alter_configs import IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse
 from ..request_context import RequestContext
-from .topics import SEEN_MS, kafka_error
+from .topics import SEEN_MS, for_kafka_clients, kafka_error
 
 TIMEOUT_MS = 30_000
 """The timeout of these requests, which have no timeout field."""
@@ -76,7 +76,7 @@ def _described(
     if description.error is not ErrorCode.NONE:
         result.error_code, result.error_message = description.error, description.reason
         return result
-    entries = list(description.entries)
+    entries = for_kafka_clients(list(description.entries), context.view)
     if kind == "broker" and not wanted.resource_name:  # the resource of all brokers has only what was set on it
         entries = [entry for entry in entries if entry.source == ConfigSource.CLUSTER]
     result.configs = [_config(entry, request, context.version) for entry in sorted(entries, key=lambda e: e.name)]
@@ -186,7 +186,7 @@ async def _alter(
     end = max((each.answer.offset for each in outcomes if isinstance(each.answer, AdminDone)), default=0)
     await context.until(lambda: context.view.image.end >= end, SEEN_MS)
     outcome_by_resource = dict(zip(map(id, asked), outcomes, strict=True))
-    return [altered.refusal or _outcome(outcome_by_resource[id(altered)]) for altered in changes]
+    return [altered.refusal or _outcome(altered, outcome_by_resource[id(altered)]) for altered in changes]
 
 
 def _command(altered: _ResourceChanges, validate_only: bool, replace: bool) -> Callable[[object], ClientCommand]:
@@ -202,8 +202,12 @@ def _command(altered: _ResourceChanges, validate_only: bool, replace: bool) -> C
     return lambda token: AlterCluster(token, of, request, TIMEOUT_MS)
 
 
-def _outcome(outcome: CommandOutcome) -> tuple[ErrorCode, str | None]:
-    return (ErrorCode.NONE, None) if outcome.failure is None else kafka_error(outcome.failure)
+def _outcome(altered: _ResourceChanges, outcome: CommandOutcome) -> tuple[ErrorCode, str | None]:
+    if outcome.failure is None:
+        return ErrorCode.NONE, None
+    error, sentence = kafka_error(outcome.failure)
+    of_broker = KINDS[altered.kind] == "broker" and error is ErrorCode.INVALID_CONFIG
+    return (ErrorCode.INVALID_REQUEST if of_broker else error), sentence  # Kafka has INVALID_CONFIG only for topics
 
 
 def _unknown_resource_type(kind: int) -> str:

@@ -25,6 +25,7 @@ from ..messages.fetch import (
     FetchPartition,
     FetchRequest,
     FetchResponse,
+    FetchTopic,
     LeaderIdAndEpoch,
     NodeEndpoint,
     PartitionData,
@@ -64,6 +65,8 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
         return FetchResponse(error_code=ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
     by_id = context.version >= IDS_FROM
     view = context.view
+    if view.image.like_kafka:
+        request.topics = _without_repetitions(request.topics)
     parts: list[ConsumePartition] = []
     wanted: list[list[_RequestedPartition]] = []
     failed = False
@@ -104,6 +107,14 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
             if len(_records(found)):
                 omitted.returned_records(found.partition, context.listener.now)
     return _response(request, wanted, answers, context)
+
+
+def _without_repetitions(topics: list[FetchTopic]) -> list[FetchTopic]:
+    """Keep the last request for each partition, as Kafka does."""
+    merged: dict[tuple[str, bytes], dict[int, FetchPartition]] = {}
+    for topic in topics:
+        merged.setdefault((topic.topic, topic.topic_id), {}).update((each.partition, each) for each in topic.partitions)
+    return [FetchTopic(topic=name, topic_id=uuid, partitions=[*each.values()]) for (name, uuid), each in merged.items()]
 
 
 async def _read_translated(asked: Consume, offsets_topic: TopicId, context: RequestContext) -> list[ConsumedPartition]:

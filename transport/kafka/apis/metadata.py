@@ -3,7 +3,8 @@ metadata.
 
 If a client asks for a topic that does not exist, the topic is created with the cluster's defaults, provided that the
 client and the configuration allow it. The response waits until the topic has leaders. If that takes longer than a
-second, the client gets LEADER_NOT_AVAILABLE and asks again.
+second, the client gets LEADER_NOT_AVAILABLE and asks again. Kafka answers UNKNOWN_TOPIC_OR_PARTITION to a request that
+creates a topic. So do we if the cluster is like Kafka, or if the topic was deleted: the client may be checking that.
 
 Leader epochs in responses never decrease, because they come from committed metadata. This matters because clients
 ignore an older epoch forever (KIP-320). If the leader in a response may have failed just now, the response waits until
@@ -69,10 +70,10 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
         return MetadataResponse(topics=refused)
     else:
         request.topics = list({(wanted.name, wanted.topic_id): wanted for wanted in request.topics}.values())
-        refusals = await _create_missing(request, context)
+        refusals, withheld = await _create_missing(request, context)
         named = [_found(view, wanted) for wanted in request.topics]
         await _await_settled_leaders([topic for topic in named if topic is not None], context)
-        topics = await context.in_slices(_topic(context, wanted, refusals) for wanted in request.topics)
+        topics = await context.in_slices(_topic(context, wanted, refusals, withheld) for wanted in request.topics)
     places = context.listener.failed_brokers.listed(context.listener.now)
     response = MetadataResponse(
         brokers=[MetadataResponseBroker(*place) for place in places],
@@ -112,8 +113,10 @@ async def _await_settled_leaders(topics: Iterable[TopicState], context: RequestC
         await context.until(lambda: doubted.isdisjoint(listener.failed_brokers.doubted(listener.now)), DOUBT_MS)
 
 
-async def _create_missing(request: MetadataRequest, context: RequestContext) -> dict[str, ErrorCode]:
-    """Create the missing topics if that is allowed. Returns an error for each topic name that still does not exist."""
+async def _create_missing(request: MetadataRequest, context: RequestContext) -> tuple[dict[str, ErrorCode], set[str]]:
+    """Create the missing topics if that is allowed. Returns an error for each name in case the topic still does not
+    exist, and the names that get their error in any case.
+    """
     assert request.topics is not None, "the request names its topics"
     names = dict.fromkeys(topic.name or "" for topic in request.topics if topic.topic_id == NO_UUID)
     missing = [name for name in names if context.view.topic(name) is None]
@@ -122,14 +125,16 @@ async def _create_missing(request: MetadataRequest, context: RequestContext) -> 
         for name in missing
     }
     if not (context.listener.limits.auto_create_topics_enable and request.allow_auto_topic_creation):
-        return refusals
+        return refusals, set()
     wanted = [name for name in missing if not name_problem(name) and name not in INTERNAL_TOPICS]
     refusals.update(dict.fromkeys(wanted, ErrorCode.LEADER_NOT_AVAILABLE))
+    image = context.view.image
+    withheld = set(wanted) if image.like_kafka or not wanted else image.deleted_recently(wanted)
     making = wanted[:CREATED_AT_ONCE]
     outcomes = await forward(context, [partial(_create_command, name) for name in making])
     for name, outcome in zip(making, outcomes, strict=True):
         refusals[name] = _creation_error(outcome)
-    return refusals
+    return refusals | dict.fromkeys(withheld, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION), withheld
 
 
 def _create_command(name: str, token: object) -> ClientCommand:
@@ -151,10 +156,10 @@ def _found(view: MetadataView, wanted: MetadataRequestTopic) -> TopicState | Non
 
 
 def _topic(
-    context: RequestContext, wanted: MetadataRequestTopic, refusals: dict[str, ErrorCode]
+    context: RequestContext, wanted: MetadataRequestTopic, refusals: dict[str, ErrorCode], withheld: set[str]
 ) -> MetadataResponseTopic:
     topic = _found(context.view, wanted)
-    if topic is not None:
+    if topic is not None and (wanted.topic_id != NO_UUID or topic.name not in withheld):
         return _known(context, topic)
     if wanted.topic_id != NO_UUID:
         return MetadataResponseTopic(error_code=ErrorCode.UNKNOWN_TOPIC_ID, name=None, topic_id=wanted.topic_id)

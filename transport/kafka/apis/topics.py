@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from functools import partial
 
+from msgspec.structs import replace
+
 from ....actors.clients.commands import AlterCluster, ClientCommand, Failure, Why
 from ....actors.controller.configs import topic_entries
 from ....actors.controller.topics import NO_DELETION
 from ....actors.errors import ErrorCode
-from ....actors.messages.admin import AdminDone, CreateTopic, DeleteTopic, DeleteTopics
+from ....actors.messages.admin import AdminDone, ConfigEntry, ConfigSource, CreateTopic, DeleteTopic, DeleteTopics
 from ....actors.messages.envelope import TopicId
 from ....actors.metadata.broker_configs import DELETE_TOPICS
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
@@ -96,7 +98,7 @@ def _creation_result(view: MetadataView, topic: CreatableTopic, outcome: Command
     partitions, replication = topic.num_partitions, topic.replication_factor
     if topic.assignments:
         partitions, replication = len(topic.assignments), len(topic.assignments[0].broker_ids)
-    entries = topic_entries(view.image, _configs(topic))
+    entries = for_kafka_clients(topic_entries(view.image, _configs(topic)), view)
     return CreatableTopicResult(
         topic.name,
         uuid_of(outcome.answer.topic_id),
@@ -105,6 +107,22 @@ def _creation_result(view: MetadataView, topic: CreatableTopic, outcome: Command
         replication_factor=defaults.replication if replication == -1 else replication,
         configs=[CreatableTopicConfigs(entry.name, entry.value, entry.read_only, entry.source) for entry in entries],
     )
+
+
+def for_kafka_clients(entries: list[ConfigEntry], view: MetadataView) -> list[ConfigEntry]:
+    """If the cluster is like Kafka, leave out the default of `durability`, and describe `min.insync.replicas` as Kafka
+    does: its controller copies the value of the file to the configs of all brokers.
+    """
+    if not view.image.like_kafka:
+        return entries
+    inherited = (ConfigSource.FILE, ConfigSource.DEFAULT)
+    return [
+        replace(entry, source=ConfigSource.CLUSTER)
+        if entry.name == "min.insync.replicas" and entry.source in inherited
+        else entry
+        for entry in entries
+        if entry.name != "durability" or entry.source not in inherited
+    ]
 
 
 def _configs(topic: CreatableTopic) -> dict[str, str]:

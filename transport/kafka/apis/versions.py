@@ -6,6 +6,8 @@ second version of transactions (KIP-890).
 
 from __future__ import annotations
 
+import re
+
 from ....actors.errors import ErrorCode
 from ....actors.levels import HIGHEST_LEVEL
 from ..api_keys import API_VERSIONS, APIS
@@ -22,8 +24,20 @@ from ..supported_apis import shown
 from ..wire import Records
 from .features import LEVEL_FEATURE
 
+SOFTWARE_FROM = 3
+"""The first version in which a client names its software."""
+
+_SOFTWARE = re.compile(r"[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?")
+
 
 async def api_versions(request: ApiVersionsRequest, context: RequestContext) -> ApiVersionsResponse:
+    software = (request.client_software_name, request.client_software_version)
+    if (
+        context.view.image.like_kafka
+        and context.version >= SOFTWARE_FROM
+        and not all(map(_SOFTWARE.fullmatch, software))
+    ):
+        return ApiVersionsResponse(error_code=ErrorCode.INVALID_REQUEST)
     level = context.view.image.level
     return ApiVersionsResponse(
         api_keys=_keys(level),
