@@ -228,9 +228,15 @@ def _patience(config: ClusterConfig) -> Iterator[Problem]:
 def _broker_configs(config: ClusterConfig) -> Iterator[Problem]:
     if not config.broker.given:
         return
-    from ...actors.metadata.broker_config_table import TABLE
+    from ...actors.metadata.broker_config_table import TABLE, TOPIC_NAMES, Verdict
     from .broker_configs import static_configs
 
+    for name, value in config.broker.given.items() if config.level == 1 else ():
+        keeps_data = name in TOPIC_NAMES or name in ("delete.topic.enable", "offsets.retention.minutes")
+        if keeps_data and TABLE[name].verdict is Verdict.OBEYED and value != TABLE[name].default:
+            advice = "set it with `barnabas broker alter`" if name in TOPIC_NAMES else "raise the level first"
+            text = f"`{name}` is set with `level = 1`, but release 0.2.0 would ignore it in this place: {advice}"
+            yield Problem(("broker", name), text)
     values = static_configs(config) | config.broker.given
     for low, high in (
         ("group.min.session.timeout.ms", "group.max.session.timeout.ms"),

@@ -143,6 +143,7 @@ def test_the_configs_of_groups_reach_the_coordinator():
         ('log.retention.hours = "1d"', "`log.retention.hours` is '1d', expected a whole number"),
         ("group.max.session.timeout.ms = 50", "line 2: `group.min.session.timeout.ms` is 100, expected at most"),
         ("log.retention.hours = 1\n[topic_defaults]\nretention_ms = -1", "line 2: .* repeats `retention_ms`"),
+        ('log.cleanup.policy = "compact"\n[cluster]\nlevel = 1', "line 2: .* 0.2.0 would ignore it.*broker alter"),
         ("given = 1", "unknown broker config `given`"),
     ],
 )
