@@ -88,7 +88,7 @@ def _by_reason(rows: Iterable[Row]) -> str:
     names: dict[str, list[str]] = {}
     for row in rows:
         reason = row.doc.removeprefix("No effect: ")
-        names.setdefault(reason if reason == row.doc else f"Because {reason}", []).append(_name(row))
+        names.setdefault(reason[0].upper() + reason[1:], []).append(_name(row))
     items = (f"- {reason} {', '.join(found)}" for reason, found in names.items())
     return "\n".join(fill(item, 120, subsequent_indent="  ", break_on_hyphens=False) for item in items)
 

@@ -8,6 +8,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_result import MAX_MEMBER_BYTES, MAX_NAME
 from barnabas.actors.groups.coordinator_shard import MAX_PARKED
 from barnabas.actors.groups.offsets import MAX_GROUP_OFFSETS, MAX_OFFSETS
+from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
 from barnabas.actors.messages.offsets import MAX_OFFSET_METADATA, CommitOffsets, NewOffset
 from support.limits import at_limit
@@ -86,3 +87,10 @@ def test_one_request_more_than_may_wait_is_refused():
     assert scene.commit_offset(1).error is ErrorCode.COORDINATOR_NOT_AVAILABLE
     scene.commit()
     assert sum(answer.error is ErrorCode.NONE for _, answer in scene.answers) == MAX_PARKED
+
+
+def test_the_limit_of_metadata_can_be_set():
+    scene = Scene(GroupCoordinatorSettings(offset_metadata_chars=2))
+    offsets = [NewOffset(Partition(ORDERS.id, index), 1, metadata="x" * (2 + index)) for index in (0, 1)]
+    done = scene.commit_offset(0, offsets=offsets)
+    assert [each.error for each in done.partitions] == [ErrorCode.NONE, ErrorCode.OFFSET_METADATA_TOO_LARGE]
