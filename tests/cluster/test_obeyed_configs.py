@@ -6,9 +6,12 @@ from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
 from barnabas.client.errors import Refused
 from barnabas.testing import temporary_topic
+from barnabas.transport.kafka.apis.configs import MAX_DESCRIBED_BROKERS
 from barnabas.transport.kafka.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
+from barnabas.transport.kafka.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from barnabas.transport.kafka.messages.describe_topic_partitions import DescribeTopicPartitionsRequest
 from support.kafka_client import KafkaClient
+from support.limits import at_limit
 from support.real_clusters import eventually
 
 confluent = pytest.importorskip("confluent_kafka")
@@ -95,3 +98,11 @@ def test_the_listener_obeys_its_configs(cluster):
         assert sum(len(topic.partitions) for topic in client.ask(DescribeTopicPartitionsRequest()).topics) == 1
         assert client.metadata("new").error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         eventually(lambda: not client.metadata("new", create=False).error_code)
+
+
+@at_limit("configs.MAX_DESCRIBED_BROKERS")
+def test_a_request_describes_only_so_many_brokers(cluster):
+    resources = [DescribeConfigsResource(4, "1", ["node.id"])] * (MAX_DESCRIBED_BROKERS + 1)
+    with KafkaClient(cluster.kafka.split(",")[0]) as client:
+        results = client.ask(DescribeConfigsRequest([*resources, DescribeConfigsResource(2, "orders")])).results
+    assert [result.error_code for result in results[-3:]] == [0, ErrorCode.INVALID_REQUEST, 0]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
+from itertools import accumulate
 
 from ....actors.clients.commands import AlterCluster, ClientCommand
 from ....actors.controller.configs import describe_configs as describe
@@ -45,6 +46,8 @@ from .topics import SEEN_MS, for_kafka_clients, kafka_error
 TIMEOUT_MS = 30_000
 """The timeout of these requests, which have no timeout field."""
 
+MAX_DESCRIBED_BROKERS = 1_000  # each has hundreds of configs, so a small request could fill the memory
+
 KINDS: dict[int, ConfigKind] = {2: "topic", 4: "broker"}
 TYPES = {"boolean": 1, "string": 2, "int": 3, "short": 4, "long": 5, "double": 6, "list": 7, "class": 8, "password": 9}
 OPERATIONS: tuple[ConfigOperation, ...] = ("set", "delete", "append", "subtract")
@@ -52,13 +55,17 @@ TYPES_FROM = 3  # the first version of DescribeConfigs that returns types and do
 
 
 async def describe_configs(request: DescribeConfigsRequest, context: RequestContext) -> DescribeConfigsResponse:
-    results = await context.in_slices(_described(wanted, request, context) for wanted in request.resources)
+    brokers = accumulate(KINDS.get(wanted.resource_type) == "broker" for wanted in request.resources)
+    results = await context.in_slices(
+        _described(wanted, count, request, context) for wanted, count in zip(request.resources, brokers, strict=True)
+    )
     return DescribeConfigsResponse(results=results)
 
 
 def _described(
-    wanted: DescribeConfigsResource, request: DescribeConfigsRequest, context: RequestContext
+    wanted: DescribeConfigsResource, brokers: int, request: DescribeConfigsRequest, context: RequestContext
 ) -> DescribeConfigsResult:
+    """`brokers` counts the brokers in the request up to this resource."""
     result = DescribeConfigsResult(0, None, wanted.resource_type, wanted.resource_name)
     kind = KINDS.get(wanted.resource_type)
     if kind is None:
@@ -69,6 +76,10 @@ def _described(
         return result
     if kind == "topic" and (problem := name_problem(wanted.resource_name)) is not None:
         result.error_code, result.error_message = ErrorCode.INVALID_TOPIC_EXCEPTION, problem
+        return result
+    if kind == "broker" and brokers > MAX_DESCRIBED_BROKERS:
+        result.error_code = ErrorCode.INVALID_REQUEST
+        result.error_message = f"A request describes at most {MAX_DESCRIBED_BROKERS} brokers."
         return result
     keys = wanted.configuration_keys or None  # an empty list asks for all, too
     asked = DescribeConfigs(context.number, [ConfigResource(kind, wanted.resource_name, keys)])
