@@ -2,6 +2,9 @@
 
 import sys
 
+if not sys.flags.safe_path:  # Python has put the working directory first, where a `queue.py` would hide its own
+    sys.path.append(sys.path.pop(0))
+
 from .cli.main import main
 
 sys.exit(main())

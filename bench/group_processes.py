@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import signal
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -13,6 +12,7 @@ from typing import NamedTuple
 
 from ..client import Producer
 from ..client.errors import BarnabasError
+from ..cluster.launch.child_interpreter import python_module
 
 PATIENCE = 60.0
 EVERY = 0.005
@@ -38,7 +38,7 @@ class MemberProcess:
         self.stopped: list[tuple[float, float]] = []  # start and end of each pause
         self.killed_at = math.inf
         self._process = subprocess.Popen(
-            [sys.executable, "-m", "barnabas.bench.group_member", bootstrap, topic, group],
+            **python_module("bench.group_member", bootstrap, topic, group),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,

@@ -92,7 +92,7 @@ def barnabas(words: list[str], given: bytes = b"", timeout: float = 60.0) -> flo
     kept = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     began = time.monotonic()
     done = subprocess.run(
-        [sys.executable, "-m", "barnabas", *words],
+        [sys.executable, "-P", "-m", "barnabas", *words],
         input=given,
         env=kept,
         capture_output=True,

@@ -62,6 +62,14 @@ _ADVICE = {
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run a command and return its exit code."""
+    code = _run(argv)
+    if argv is None and sys.flags.inspect:  # with PYTHONINSPECT, Python would drop the exit code and show its prompt
+        sys.stderr.flush()
+        os._exit(code)
+    return code
+
+
+def _run(argv: Sequence[str] | None) -> int:
     if sys.stdout is None or sys.stderr is None:  # the caller has closed this stream, so its output is dropped
         sys.stdout, sys.stderr = (stream or open(os.devnull, "w") for stream in (sys.stdout, sys.stderr))  # noqa: SIM115
     command = next(iter(sys.argv[1:] if argv is None else argv), "")

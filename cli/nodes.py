@@ -3,7 +3,6 @@
 import argparse
 import os
 import signal
-import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,6 +13,7 @@ if TYPE_CHECKING:
     from ..cluster.config.settings import NodeConfig
     from ..cluster.directory.layout import FormattedCluster
     from ..cluster.directory.process_registry import NodeProcess
+    from ..cluster.launch.child_interpreter import Command
     from ..cluster.node.reports import NodeReport
 
 
@@ -134,9 +134,11 @@ def run_restart(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def restart_command(directory: Path, node: int) -> list[str]:
+def restart_command(directory: Path, node: int) -> "Command":
     """Return the command that starts a node from a program with threads or sockets, which must not fork one itself."""
-    return [sys.executable, "-m", "barnabas", "restart", str(node), "--data", str(directory)]
+    from ..cluster.launch.child_interpreter import python_module
+
+    return python_module("cli.main", "restart", str(node), "--data", str(directory))
 
 
 def run_node(arguments: argparse.Namespace) -> int:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
 from ..actors.clients.commands import Start
 from ..actors.messages.consume import EARLIEST, LATEST
+from ..transport.clock import monotonic
 from .arguments import Time, milliseconds
 from .fetch_buffer import ConsumerRecord as ConsumerRecord
 from .fetch_buffer import TopicPartition as TopicPartition
@@ -49,11 +49,11 @@ class Consumer(ConsumerCore):
         OffsetOutOfRange (with reset="error"), UnknownTopic, CorruptRecord, NoBrokers or Refused. `seek` continues the
         failed partition. Also raises Closed and ForkedClient.
         """
-        end = time.monotonic() + timeout
+        end = monotonic() + timeout
         while True:
             self._run_rebalance_callbacks()
             taken = self._take(max_records)
-            left = end - time.monotonic()
+            left = end - monotonic()
             if taken or max_records < 1 or left <= 0:
                 return taken
             self._await_poll_work(left)

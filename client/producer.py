@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable
 from functools import partial
 from types import TracebackType
 from typing import Self
 
+from ..transport.clock import monotonic
 from .arguments import MAX_INT32, Time, as_whole
 from .delivery import FailedRecord as FailedRecord
 from .delivery import RecordMetadata as RecordMetadata
@@ -97,10 +97,10 @@ class Producer(ProducerCore):
         self.close()
 
     def _when_there_is_room(self, offer: Callable[[], bool]) -> None:
-        end = time.monotonic() + self._max_block
+        end = monotonic() + self._max_block
         with self._changed:
             while not offer():
-                left = end - time.monotonic()
+                left = end - monotonic()
                 if left <= 0:
                     raise self._no_room()
                 self._changed.wait(left)

@@ -12,7 +12,6 @@ of the topic get it.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from types import TracebackType
 from typing import NamedTuple, Self
@@ -24,6 +23,7 @@ from ..actors.clients.commands import Failure
 from ..actors.clients.tracer import Trace, TracerActor
 from ..actors.messages.describe_cluster import PartitionDescription
 from ..actors.messages.metrics import ReplicaMeasure
+from ..transport.clock import monotonic
 from .errors import error_of
 from .internals.core import ClientCore, Reply
 from .internals.fork_guard import ForkGuard
@@ -80,19 +80,19 @@ class _TraceRecorder:
         self.description = description
 
     def asked(self, broker: int) -> None:
-        self._asked[broker] = time.perf_counter()
+        self._asked[broker] = monotonic()
 
     def answered(self, broker: int, measure: ReplicaMeasure | None) -> None:
-        self.answers.setdefault(broker, []).append(_Answer(self._asked[broker], time.perf_counter(), measure))
+        self.answers.setdefault(broker, []).append(_Answer(self._asked[broker], monotonic(), measure))
 
     def sent(self) -> None:
-        self.sent_at = time.perf_counter()
+        self.sent_at = monotonic()
 
     def acknowledged(self, offset: int) -> None:
-        self.acknowledged_at, self.offset = time.perf_counter(), offset
+        self.acknowledged_at, self.offset = monotonic(), offset
 
     def consumed(self) -> None:
-        self.consumed_at = time.perf_counter()
+        self.consumed_at = monotonic()
 
     def done(self) -> None:
         self._reply.set()

@@ -26,6 +26,7 @@ from ..client.arguments import FOREVER, ConfigValue, as_amount
 from ..client.errors import BarnabasError
 from ..client.internals.fork_guard import ForkGuard
 from ..client.internals.signatures import checked
+from ..transport.clock import monotonic
 from .config.broker_configs import with_like, with_topic_defaults
 from .config.loading import ClusterConfig, load, local
 from .config.overrides import Topics, with_broker_configs, with_topics
@@ -337,17 +338,17 @@ class Cluster:
 
         Raises ClusterRefused after `timeout` seconds, or the client's error if the cluster does not answer.
         """
-        began = time.monotonic()
+        began = monotonic()
         while True:
             try:
                 [description] = self._own_admin().describe_topics([topic])
             except BarnabasError:
-                if time.monotonic() - began > timeout:
+                if monotonic() - began > timeout:
                     raise
             else:
                 if all(len(partition.isr) == len(partition.replicas) for partition in description.partitions):
-                    return time.monotonic() - began
-                if time.monotonic() - began > timeout:
+                    return monotonic() - began
+                if monotonic() - began > timeout:
                     raise ClusterRefused(f"the in-sync replicas of {topic} are not whole after {timeout:g} s.")
             time.sleep(0.02)  # no request for metadata waits until the ISR changes
 

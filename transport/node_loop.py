@@ -40,7 +40,6 @@ from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
 from math import inf
-from time import perf_counter
 from typing import NamedTuple, Protocol, cast
 
 from ..actors.kernel import Address, Event, Incarnation, Message, Millis
@@ -48,7 +47,7 @@ from ..actors.messages.envelope import Envelope
 from ..actors.node import Node
 from ..storage.disk.interface import Flushable, Generation, JobId, StorageError
 from .background_work import BackgroundWork
-from .clock import monotonic_ns, now_and_wall
+from .clock import monotonic, monotonic_ns, now_and_wall
 from .codec import AnotherVersion, ProtocolError
 from .zmq_sockets.options import SharedContext
 from .zmq_sockets.send_budget import Counters
@@ -290,7 +289,7 @@ class NodeLoop:
 
     def run(self) -> Ended:
         """Run the node until its end, in a new event loop (uvloop's, if it is installed). Raises TransportError."""
-        with asyncio.Runner(loop_factory=loop_factory() if self._shared_context is None else None) as runner:
+        with asyncio.Runner(loop_factory=loop_factory() if self._shared_context is None else PlainLoop) as runner:
             return runner.run(self.serve())
 
     async def serve(self) -> Ended:
@@ -376,7 +375,7 @@ class NodeLoop:
         node, sockets, ended = self._node, self._sockets, self.ended
         if node is None or sockets is None or ended:
             return
-        began = at = perf_counter()
+        began = at = monotonic()
         listener = self._listener
         for _ in range(TURN_MESSAGES):
             idle = True
@@ -446,7 +445,7 @@ class NodeLoop:
         node, sockets = self._node, self._sockets
         if node is None or sockets is None or self._finished is None or self._finished.done():
             return
-        began = perf_counter()
+        began = monotonic()
         give(*now_and_wall())
         self._settle(node, sockets, self._handled(node, began, what))
 
@@ -454,7 +453,7 @@ class NodeLoop:
         """Carry out the effects of an input, and report it if it was slow. Return the time."""
         if node.has_effects:
             self._carry_out(node)
-        now = perf_counter()
+        now = monotonic()
         if now - began > SLOW_SECONDS:
             self._on_slow(what if isinstance(what, str) else type(what).__name__, now - began)
         return now
@@ -597,9 +596,16 @@ class NodeLoop:
         return self._sockets
 
 
-def loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
-    """Return the function that creates uvloop's event loops, or None if uvloop is not installed."""
+class PlainLoop(asyncio.SelectorEventLoop):
+    """asyncio's own event loop, with a clock that no test replaces."""
+
+    def time(self) -> float:
+        return monotonic()
+
+
+def loop_factory() -> Callable[[], asyncio.AbstractEventLoop]:
+    """Return the function that creates event loops: uvloop's, if it is installed."""
     if find_spec("uvloop") is None:
-        return None
+        return PlainLoop
     factory: Callable[[], asyncio.AbstractEventLoop] = import_module("uvloop").new_event_loop
     return factory

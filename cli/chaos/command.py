@@ -203,7 +203,7 @@ def _injector(arguments: argparse.Namespace) -> "FaultInjector":
     def start(nodes: Sequence[int]) -> None:
         for node in nodes:
             command = restart_command(formatted.directory, node)
-            done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+            done = subprocess.run(**command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
             if done.returncode:
                 raise ClusterRefused(done.stderr.strip().removeprefix("barnabas: "))
 

@@ -7,7 +7,6 @@ starts or stops one normally. `ops` merges the files of all members, and adds a 
 from __future__ import annotations
 
 import subprocess
-import sys
 import threading
 import time
 from collections import defaultdict
@@ -19,6 +18,7 @@ import msgspec
 
 from ...client import Admin
 from ...client.errors import BarnabasError
+from ...cluster.launch.child_interpreter import python_module
 from ...simulation.history import Op, load
 from .member import Held, now_us
 from .scenario import GROUP, TOPIC, MembersPart
@@ -103,10 +103,9 @@ class Members:
     def _join(self) -> None:
         self._count += 1
         name = f"m{self._count}"
-        command = [sys.executable, "-m", "barnabas.cli.chaos.member", self._bootstrap, GROUP, TOPIC, name]
-        self._living[name] = subprocess.Popen(
-            [*command, str(self._directory / f"{name}.jsonl")], stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
+        history = str(self._directory / f"{name}.jsonl")
+        command = python_module("cli.chaos.member", self._bootstrap, GROUP, TOPIC, name, history)
+        self._living[name] = subprocess.Popen(**command, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def _churn(self) -> None:
         every = self._part.killed_every or self._part.changed_every

@@ -33,7 +33,7 @@ class Controls:
             if node in self._starting:
                 return f"Node {node} is being restarted already."
             self._starting[node] = subprocess.Popen(
-                restart_command(self._directory, node),
+                **restart_command(self._directory, node),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,

@@ -22,7 +22,6 @@ polls count as processed, those of the current poll do not.
 from __future__ import annotations
 
 import math
-import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from enum import Enum
@@ -30,6 +29,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ...actors.clients.commands import Failure
 from ...actors.kernel import Message
+from ...transport.clock import monotonic
 from ..errors import error_of
 from ..fetch_buffer import FetchBuffer, PartitionBuffer, TopicPartition
 from .core import Reply
@@ -73,7 +73,7 @@ class GroupFetchBuffer(FetchBuffer):
     def __init__(self) -> None:
         super().__init__()
         self.rebalances: deque[Rebalance] = deque()
-        self._lease_until = math.inf  # the consumer is surely a member until this time (of `time.monotonic`)
+        self._lease_until = math.inf  # the consumer is surely a member until this time (of `monotonic`)
         # new partitions whose assignment is not handled yet, by generation
         self._coming: dict[int, PartitionBuffer] = {}
         self._generations: dict[TopicPartition, int] = {}  # the latest generation of each partition
@@ -99,7 +99,7 @@ class GroupFetchBuffer(FetchBuffer):
     def alive_for(self, lease_ms: int) -> None:
         with self.changed:
             silent = self.suspended
-            self._lease_until = time.monotonic() + lease_ms / 1000
+            self._lease_until = monotonic() + lease_ms / 1000
             if silent:
                 self.notify()
 
@@ -108,7 +108,7 @@ class GroupFetchBuffer(FetchBuffer):
         """Return whether other members may already read these partitions. Then the application gets no records until
         the coordinator has answered.
         """
-        return time.monotonic() > self._lease_until
+        return monotonic() > self._lease_until
 
     def revoking(self, places: Sequence[tuple[str, int]]) -> None:
         with self.changed:
@@ -173,12 +173,12 @@ class GroupOptions:
         }
         self.handling = False  # a callback of the application is running
         self._polled_at = 0.0
-        self._commit_at = time.monotonic() + auto_commit_interval
+        self._commit_at = monotonic() + auto_commit_interval
         self.committed: dict[TopicPartition, int] = {}  # the positions in the latest commit requests
 
     def polled(self) -> bool:
         """Note that the application polls. Return whether the I/O thread must know about it."""
-        now = time.monotonic()
+        now = monotonic()
         if now - self._polled_at < POLLED_EVERY:
             return False
         self._polled_at = now
@@ -186,7 +186,7 @@ class GroupOptions:
 
     def commit_is_due(self) -> bool:
         """Return whether it is time for an automatic commit. If so, the next one is due after another interval."""
-        now = time.monotonic()
+        now = monotonic()
         if not self.auto_commit or now < self._commit_at:
             return False
         self._commit_at = now + self._interval

@@ -14,7 +14,6 @@ because writing events must never stop a node.
 
 import errno
 import os
-import time
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
@@ -22,6 +21,7 @@ from pathlib import Path
 import msgspec
 
 from ...actors.kernel import Address, Event, actor_of
+from ...transport.clock import wall_ns
 from .layout import EVENTS_FILE, OLD_EVENTS_FILE
 
 LIMIT_BYTES = 8 << 20  # per file, so that events do not fill a small disk
@@ -69,7 +69,7 @@ class EventFile:
 
     def write(self, actor: Address, event: Event) -> bytes:
         """Write an event as one line, and return the line without its newline."""
-        whole = msgspec.json.encode(happened(self._node, actor, event, time.time_ns() // 1_000_000))
+        whole = msgspec.json.encode(happened(self._node, actor, event, wall_ns() // 1_000_000))
         line = whole + b"\n"
         if self._size and self._size + len(line) > self._limit:
             self._rotate()

@@ -8,9 +8,9 @@ So every controller of a restored cluster starts from a metadata snapshot in whi
 beyond the end of the controller's log, like a snapshot from a leader.
 """
 
-import secrets
 from contextlib import closing, suppress
 from pathlib import Path
+from random import SystemRandom
 
 from msgspec.structs import replace
 
@@ -41,7 +41,7 @@ def advance_counters(config: ClusterConfig, replaced: MetadataImage) -> None:
     image.end = max(other.end for other in (*others, image, replaced)) + 1
     image.controller_epoch = epoch = max(image.controller_epoch, replaced.controller_epoch)
     image.next_producer_id = max(image.next_producer_id, replaced.next_producer_id)
-    image.next_producer_id += secrets.randbelow(PRODUCER_ID_JUMP)
+    image.next_producer_id += SystemRandom().randrange(PRODUCER_ID_JUMP)
     # Each leader epoch took a record, so none has reached the end offset, not even in a topic that was deleted.
     for partition, state in image.partitions.items():
         image.partitions[partition] = replace(state, leader_epoch=max(state.leader_epoch, replaced.end))

@@ -19,6 +19,7 @@ from pathlib import Path
 
 import msgspec
 
+from ...transport.clock import monotonic
 from ..config.link_ports import LINKS
 from .process_status import status_of
 
@@ -210,8 +211,8 @@ def terminate(
     for process in left:
         process.signal(signal.SIGTERM)
         process.signal(signal.SIGCONT)  # a paused process cannot handle SIGTERM
-    began = time.monotonic()
-    while left and (passed := time.monotonic() - began) < patience:
+    began = monotonic()
+    while left and (passed := monotonic() - began) < patience:
         if hopeful(left) and passed < patience / 2:
             _wait_for_any(left, patience / 2 - passed)
         else:
@@ -232,9 +233,9 @@ def kill(processes: Iterable[NodeProcess]) -> None:
 
 def wait_gone(processes: Iterable[NodeProcess], timeout: float) -> list[NodeProcess]:
     """Wait until all processes have ended. Return those that are still alive after `timeout` seconds."""
-    deadline = time.monotonic() + timeout
+    deadline = monotonic() + timeout
     left = [process for process in processes if process.alive()]
-    while left and (rest := deadline - time.monotonic()) > 0:
+    while left and (rest := deadline - monotonic()) > 0:
         _wait_for_any(left, rest)
         left = [process for process in left if process.alive()]
     return left

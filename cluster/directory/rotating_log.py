@@ -15,6 +15,7 @@ from logging import LogRecord, makeLogRecord
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
 
+from ...transport.clock import wall_ns
 from .layout import LOG_FILE
 
 LIMIT_BYTES = 8 << 20  # per file, so that logs do not fill a small disk
@@ -24,7 +25,7 @@ OLD_LOG_FILES = [f"{LOG_FILE}.{number}" for number in range(OLD_FILES, 0, -1)]  
 
 def stamped(sentence: str) -> str:
     """Return a line for a log file, with the current time."""
-    return f"{time.strftime('%Y-%m-%dT%H:%M:%S')} {sentence}\n"
+    return f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.localtime(wall_ns() / 1e9))} {sentence}\n"
 
 
 class RotatingLog:

@@ -18,6 +18,7 @@ from typing import Self, TypedDict, Unpack, cast, get_args
 from msgspec.structs import replace
 
 from ...client.arguments import MAX_INT32, WrongValue, as_text, as_timeout, as_whole
+from ...transport.clock import monotonic
 from ...transport.kafka.api_keys import APIS, Api
 from ...transport.kafka.faults.error_names import ERRORS
 from ...transport.kafka.faults.layouts import LEVELS, kinds_of, schema_of
@@ -57,9 +58,9 @@ class ProtocolFault:
 
     def wait(self, timeout: float = 30.0) -> None:
         """Wait until `count` requests got this fault, or one if it has no count. Raises TimeoutError."""
-        deadline = time.monotonic() + as_timeout("timeout", timeout)
+        deadline = monotonic() + as_timeout("timeout", timeout)
         while self.hits < (self._rule.count or 1):
-            if time.monotonic() > deadline:
+            if monotonic() > deadline:
                 raise TimeoutError(f"only {self.hits} requests got this fault within {timeout:g} s: {self}")
             time.sleep(0.005)  # brokers count in a file
 

@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ...actors.time_keeper import TimeChange
-from ...transport.clock import monotonic_ns
+from ...transport.clock import monotonic, monotonic_ns, wall_ns
 from ..directory.layout import ClusterRefused
 
 CHANGES = "time.jsonl"
@@ -50,14 +50,14 @@ class TimeControl:
     def _change(self, kind: Literal["advance", "freeze", "thaw"], ms: int = 0, sessions: bool = False) -> None:
         """Return when all running nodes have applied the change."""
         time.sleep(MARGIN)
-        change = TimeChange(kind, time.time_ns() // 1_000_000, ms, sessions)
+        change = TimeChange(kind, wall_ns() // 1_000_000, ms, sessions)
         time.sleep(MARGIN)
         with (self._directory / CHANGES).open("ab", buffering=0) as file:
             file.write(msgspec.json.encode(change) + b"\n")
             end = file.tell()
-        deadline = time.monotonic() + PATIENCE
+        deadline = monotonic() + PATIENCE
         while late := [node for node in self._running() if _size(_confirmed(self._directory, node)) < end]:
-            if time.monotonic() > deadline:
+            if monotonic() > deadline:
                 raise ClusterRefused(f"node {late[0]} did not {kind} within {PATIENCE:g} s: see its node.log.")
             time.sleep(0.005)
 
@@ -74,7 +74,7 @@ class TimeFile:
 
     def take(self) -> list[TimeChange]:
         changes, self._position = _read(self._changes, self._position)
-        offset = round((monotonic_ns() - time.time_ns()) / 1_000_000)
+        offset = round((monotonic_ns() - wall_ns()) / 1_000_000)
         return [replace(change, at=change.at + offset) for change in changes]
 
     def confirm(self) -> None:

@@ -6,14 +6,12 @@
 
 A fork takes milliseconds, and the start of a Python interpreter a fifth of a second. But only a process without threads
 and sockets can fork safely. `barnabas up` is such a process. A program with clients is not, so it starts a launcher as
-a separate process:
+a separate process, by running this module with the arguments `DATA DESCRIPTOR [temporary]`.
 
-    python -m barnabas.cluster.launch.fork_server DATA
-
-This launcher reads lines with `start N` from its standard input, and prints reports as JSON lines. It also forks the
-proxy between the nodes, as node `LINKS`. When the program ends, the launcher's input ends too, and the launcher ends
-all nodes. With the argument `temporary` after DATA, it also removes the data directory, and writes a byte for each
-directory in it that is gone, so that the program can wait for as long as it takes.
+This launcher reads lines with `start N` from its standard input, and writes reports as JSON lines to the descriptor. It
+also forks the proxy between the nodes, as node `LINKS`. When the program ends, the launcher's input ends too, and the
+launcher ends all nodes. With `temporary`, it also removes the data directory, and writes a byte for each directory in
+it that is gone, so that the program can wait for as long as it takes.
 
 Each node leads a session of its own, so Ctrl-C reaches only the supervisor. Each node writes its reports to a pipe,
 which closes when the node ends, so the launcher does not poll.
@@ -26,7 +24,6 @@ import shutil
 import signal
 import sys
 import threading
-import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -35,9 +32,10 @@ from pathlib import Path
 import msgspec
 
 from ...storage.disk.reserved_space import release_for_start
+from ...transport.clock import monotonic
 from ..config.link_ports import LINKS
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted
-from ..directory.process_registry import record
+from ..directory.process_registry import kill, living, record
 from ..node.reports import NodeReport
 
 ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -164,8 +162,8 @@ class ForkServer:
         """Kill all children that have not ended. The cluster is not needed any more, so a clean stop is unnecessary."""
         for pid in self.running:
             os.kill(pid, signal.SIGKILL)
-        deadline = time.monotonic() + 10
-        while self.running and time.monotonic() < deadline:
+        deadline = monotonic() + 10
+        while self.running and monotonic() < deadline:
             for _ in self.reports(1.0):
                 pass
 
@@ -196,10 +194,13 @@ def _how(code: int) -> str:
 
 
 def main() -> int:
-    """Run `python -m barnabas.cluster.launch.fork_server DATA`; see the module's description."""
+    """Run the launcher as a separate process; see the module's description."""
     from ..node.process import run_forked
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the parent; this process ends after it
+    sys.stdout.flush()
+    os.dup2(int(sys.argv[2]), 1)  # only now, so that nothing that Python or an import prints is taken for a report
+    os.close(int(sys.argv[2]))
     formatted = read_formatted(Path(sys.argv[1]))
     if formatted is None:
         raise ClusterRefused(f"there is no cluster in {sys.argv[1]}")
@@ -220,7 +221,8 @@ def main() -> int:
             for line in lines:
                 launcher.start(int(line.removeprefix(b"start ")))
     launcher.end()
-    if sys.argv[2:] == ["temporary"]:
+    if sys.argv[3:] == ["temporary"]:
+        kill(living(formatted.directory))  # those that `barnabas restart` or `broker add` has started
         delete(formatted.directory, _tell_deleted)
     return 0
 

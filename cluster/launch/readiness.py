@@ -6,6 +6,7 @@ from functools import partial
 
 from ...actors.messages.envelope import Partition
 from ...client import Admin
+from ...transport.clock import monotonic
 from ..directory.layout import ClusterRefused
 
 PATIENCE = 60.0  # seconds
@@ -13,9 +14,9 @@ PATIENCE = 60.0  # seconds
 
 def wait_until(condition: Callable[[], bool], otherwise: str) -> None:
     """Return when the condition holds. Raises ClusterRefused, with the words `otherwise`, if it never does."""
-    began = time.monotonic()
+    began = monotonic()
     while not condition():
-        waited = time.monotonic() - began
+        waited = monotonic() - began
         if waited > PATIENCE:
             raise ClusterRefused(f"{otherwise} after {PATIENCE:g} s.")
         time.sleep(min(0.001 + waited / 10, 0.1))

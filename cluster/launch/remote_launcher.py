@@ -1,18 +1,19 @@
 """Runs the launcher (`fork_server`) as a separate process, for a program that cannot fork safely."""
 
+import fcntl
 import os
 import select
 import subprocess
-import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from weakref import WeakSet
 
 import msgspec
 
+from ...transport.clock import monotonic
 from ..directory.layout import ClusterRefused
 from ..node.reports import NodeReport
+from .child_interpreter import python_module
 from .supervisor import START_TIMEOUT
 
 CLOSE_PATIENCE = 30.0  # for a launcher that deletes nothing more and does not end
@@ -39,26 +40,34 @@ class RemoteLauncher:
     """
 
     def __init__(self, directory: Path, *, temporary: bool = False) -> None:
-        command = [sys.executable, "-m", "barnabas.cluster.launch.fork_server", str(directory)]
-        self._process = subprocess.Popen(
-            [*command, "temporary"] if temporary else command,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            start_new_session=True,
-        )
+        self._answers, writing = os.pipe()
+        channel = fcntl.fcntl(writing, fcntl.F_DUPFD_CLOEXEC, 3)  # not in the place of a closed standard stream
+        os.close(writing)
+        words = [str(directory), str(channel), *(["temporary"] if temporary else [])]
+        try:
+            self._process = subprocess.Popen(
+                **python_module("cluster.launch.fork_server", *words),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                pass_fds=[channel],
+                start_new_session=True,
+            )
+        except BaseException:
+            os.close(self._answers)
+            raise
+        finally:
+            os.close(channel)
         assert self._process.stdin is not None
-        assert self._process.stdout is not None
         self._commands = self._process.stdin.fileno()
         _remote.add(self)
-        self._answers = self._process.stdout.fileno()
         self._partial_line = b""
         self._waiting: list[NodeReport] = []
 
     def start(self, node: int) -> int:
         os.write(self._commands, f"start {node}\n".encode())
-        deadline = time.monotonic() + START_TIMEOUT
+        deadline = monotonic() + START_TIMEOUT
         kept: list[NodeReport] = []
-        while time.monotonic() < deadline:
+        while monotonic() < deadline:
             for report in self.reports(1.0):
                 if report.kind == "started" and report.node == node:
                     # Earlier reports about this node are about an earlier process: drop them.
@@ -86,9 +95,8 @@ class RemoteLauncher:
     def close(self) -> None:
         """End all nodes that are still running, and return when none is alive and a temporary directory is removed."""
         assert self._process.stdin is not None
-        assert self._process.stdout is not None
         self._process.stdin.close()
         while select.select([self._answers], [], [], CLOSE_PATIENCE)[0] and os.read(self._answers, 1 << 16):
             pass  # it still deletes directories
         self._process.wait(CLOSE_PATIENCE)
-        self._process.stdout.close()
+        os.close(self._answers)

@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
+from ...transport.clock import monotonic
 from ..config.addresses import Endpoint
 from ..config.link_ports import LINKS
 from ..config.settings import NodeConfig
@@ -65,7 +66,7 @@ class Supervision:
         self._launcher = launcher
         self._say = say
         self._back_offs: dict[int, BackOff] = {}
-        self._started_at = {node: time.monotonic() for node in (LINKS, *(node.id for node in formatted.config.nodes))}
+        self._started_at = {node: monotonic() for node in (LINKS, *(node.id for node in formatted.config.nodes))}
         self._restart_at: dict[int, float] = {}  # node id -> time of its next start
         self._waking, waker = os.pipe()
         os.set_blocking(self._waking, False)
@@ -82,7 +83,7 @@ class Supervision:
             if self._restart_at and stopping(self._formatted.directory):
                 self._restart_at.clear()
                 continue
-            rest = max(0.0, min(self._restart_at.values()) - time.monotonic()) if self._restart_at else None
+            rest = max(0.0, min(self._restart_at.values()) - monotonic()) if self._restart_at else None
             for report in self._launcher.reports(rest):
                 self._heard(report)
             with suppress(BlockingIOError):
@@ -105,13 +106,13 @@ class Supervision:
         if not (node == LINKS or config.restarts(config.node(node))) or stopping(self._formatted.directory):
             self._say(how)
             return
-        lived = time.monotonic() - self._started_at[node]
+        lived = monotonic() - self._started_at[node]
         delay = self._back_offs.setdefault(node, BackOff()).delay(lived)
-        self._restart_at[node] = time.monotonic() + delay
+        self._restart_at[node] = monotonic() + delay
         self._say(f"{how}; it is started again in {delay:.1f} s")
 
     def _start_due(self) -> None:
-        now = time.monotonic()
+        now = monotonic()
         for node in sorted(node for node, due in self._restart_at.items() if due <= now):
             del self._restart_at[node]
             if self._lives(node):
@@ -136,8 +137,8 @@ def record_supervisor(directory: Path) -> None:
 
 def await_restart(formatted: FormattedCluster, node: NodeConfig, supervisor: NodeProcess, before: int) -> NodeProcess:
     """Let the supervisor restart a node, and return when the node listens. `before` is the id of the ended process."""
-    deadline = time.monotonic() + START_TIMEOUT
-    while time.monotonic() < deadline and supervisor.signal(signal.SIGUSR1):
+    deadline = monotonic() + START_TIMEOUT
+    while monotonic() < deadline and supervisor.signal(signal.SIGUSR1):
         for process in living(formatted.directory):
             if process.node == node.id and process.pid != before and _listens(node.endpoint):
                 return process

@@ -5,7 +5,6 @@ A start creates each listed topic that does not exist, as any admin client would
 
 import os
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple, NoReturn
@@ -14,6 +13,7 @@ import msgspec
 
 from ...client import Admin
 from ...client.errors import BarnabasError, TopicExists
+from ...transport.clock import monotonic
 from ..config.settings import Topic
 from ..directory.layout import ClusterRefused, FormattedCluster
 
@@ -125,11 +125,11 @@ def _await_brokers(admin: Admin, count: int, ended: threading.Event) -> None:
     get all partitions.
     """
     deadline = float("inf")
-    while not ended.is_set() and time.monotonic() < deadline:
+    while not ended.is_set() and monotonic() < deadline:
         with suppress(BarnabasError):
             serving = sum(not broker.fenced for broker in admin.describe_cluster().brokers)
             if serving >= count:
                 return
             if serving:
-                deadline = min(deadline, time.monotonic() + BROKERS_PATIENCE)
+                deadline = min(deadline, monotonic() + BROKERS_PATIENCE)
         ended.wait(0.02)

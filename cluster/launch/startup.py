@@ -14,12 +14,12 @@ The start waits as long as nodes make progress (`start_progress`). It stops wait
 new for PATIENCE seconds. Nodes that are still alive then continue.
 """
 
-import time
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from ...actors.quorum.voters import is_majority
+from ...transport.clock import monotonic
 from ..directory.formatting import never_used
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken
 from ..node.reports import NodeReport
@@ -52,7 +52,7 @@ def start(
     launcher: Launching,
     nodes: Collection[int] = (),
     say: Callable[[str], None] = lambda text: None,
-    clock: Callable[[], float] = time.monotonic,
+    clock: Callable[[], float] = monotonic,
 ) -> Started:
     """Start these nodes, or all nodes if none is given. Return when each of them serves or cannot start.
 
@@ -138,8 +138,8 @@ def await_process(formatted: FormattedCluster, launcher: Launching, node: int, p
 
     Only that launcher learns whether the node's broker serves.
     """
-    deadline = time.monotonic() + PATIENCE
-    while (rest := deadline - time.monotonic()) > 0:
+    deadline = monotonic() + PATIENCE
+    while (rest := deadline - monotonic()) > 0:
         for report in launcher.reports(rest):
             if report.kind == "listening":
                 return

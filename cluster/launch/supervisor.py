@@ -9,7 +9,6 @@ The launcher is a `ForkServer`, or a `RemoteLauncher` in a process that cannot f
 """
 
 import os
-import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -17,6 +16,7 @@ from typing import TypeVar
 
 from ...actors.quorum.voters import is_majority
 from ...storage.disk.reserved_space import release_for_start
+from ...transport.clock import monotonic
 from ..config.link_ports import LINKS
 from ..config.settings import ClusterConfig
 from ..directory.formatting import format_cluster, refuse_if_in_use
@@ -86,8 +86,8 @@ def start_links(formatted: FormattedCluster, launcher: Launching) -> None:
     if formatted.links is None or links_of(formatted.directory) is not None:
         return
     pid = launcher.start(LINKS)
-    deadline = time.monotonic() + START_TIMEOUT
-    while (rest := deadline - time.monotonic()) > 0:
+    deadline = monotonic() + START_TIMEOUT
+    while (rest := deadline - monotonic()) > 0:
         for report in launcher.reports(rest):
             if report.node != LINKS:
                 continue

@@ -8,6 +8,7 @@ import gc
 import os
 import signal
 import sys
+import warnings
 from collections.abc import Callable
 from pathlib import Path
 
@@ -71,6 +72,7 @@ def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, 
             f"node {node_id} cannot start: its data directory {directory} cannot be written: {reason}; mount its disk, "
             f"then `barnabas restart {node_id}`"
         )
+    warnings.resetwarnings()  # PYTHONWARNINGS=error is meant for the user's programs; here it would end a broker
     gc.freeze()  # imported modules stay in memory that is shared with the launcher
     gc.set_threshold(*GC_THRESHOLDS)
     keep_freed_memory()

@@ -14,7 +14,7 @@ from ...actors.node import Node
 from ...storage.disk.descriptors import descriptor_budget
 from ...storage.disk.flush import System
 from ...storage.disk.real import RealDisk
-from ...transport.clock import monotonic_ns
+from ...transport.clock import monotonic, monotonic_ns
 from ...transport.node_loop import GRACEFUL, Ended, NodeLoop
 from ..config.link_ports import dialled
 from ..directory.event_file import EventFile
@@ -55,7 +55,7 @@ def opened_node(
     budget = descriptor_budget(sharers)
     with ExitStack() as stack:
         disk = stack.enter_context(
-            closing(make_disk(directory, reserve=RESERVE, open_files=budget.files, system=system))
+            closing(make_disk(directory, reserve=RESERVE, open_files=budget.files, system=system, clock=monotonic))
         )
         disk.lock()
         migrate(disk)

@@ -14,7 +14,6 @@ other: they share the interpreter lock, and the nodes end when the program ends.
 import asyncio
 import sys
 import threading
-import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, suppress
 from functools import partial
@@ -24,6 +23,7 @@ from ...storage.disk.flush import System
 from ...storage.disk.interface import FlushTask, StorageError
 from ...storage.disk.real import RealDisk
 from ...storage.identity import ForeignDirectory
+from ...transport.clock import monotonic
 from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ending, NodeLoop
 from ..directory.formatting import claim_directory
@@ -254,10 +254,10 @@ class EmbeddedCluster:
         left = [life for life in self._threads.values() if life.node in nodes and life.alive]
         for life in left:
             life.finish()
-        began = time.monotonic()
+        began = monotonic()
         repeated = False
-        while left and time.monotonic() - began < patience:
-            if not repeated and (not hopeful([life.node for life in left]) or time.monotonic() - began > patience / 2):
+        while left and monotonic() - began < patience:
+            if not repeated and (not hopeful([life.node for life in left]) or monotonic() - began > patience / 2):
                 repeated = True
                 for life in left:
                     life.finish()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import secrets
+import os
 from collections import defaultdict
 from contextlib import suppress
 from queue import SimpleQueue
@@ -21,7 +21,7 @@ class WorkloadProducer:
     def __init__(self, bootstrap: str, node: int, workload: Workload, partitions: int, status: WorkloadStatus) -> None:
         self._workload = workload
         self._status = status
-        self._name = f"{node}-{secrets.token_hex(4)}"
+        self._name = f"{node}-{os.urandom(4).hex()}"
         self._numbers = [0] * partitions
         self._sent = 0
         self._outcomes: SimpleQueue[SendFuture] = SimpleQueue()

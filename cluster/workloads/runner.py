@@ -8,7 +8,6 @@ the node stays idle: if it ended, a supervisor would start the workload again.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from math import inf
@@ -17,6 +16,7 @@ from ...actors.events.workloads import WorkloadAnomalies, WorkloadFinished, Work
 from ...actors.kernel import Event
 from ...client import Admin
 from ...client.errors import BarnabasError, TopicExists
+from ...transport.clock import monotonic
 from ..config.settings import NodeConfig, Topic, Workload
 from ..directory.layout import FormattedCluster
 from .clients import WorkloadConsumer, WorkloadProducer
@@ -44,7 +44,7 @@ class WorkloadRunner:
         self._client: WorkloadProducer | WorkloadConsumer | None = None  # None: it waits or has finished
         self._due = 0.5  # records that the rate allows now; the half rounds their sum
         self._ends_at = inf
-        self._stepped_at = self._reported_at = time.monotonic()
+        self._stepped_at = self._reported_at = monotonic()
         self._reported_records = 0
         self._reported_anomalies = self._status.anomalies
         write_status(formatted, node.id, self._status)
@@ -69,7 +69,7 @@ class WorkloadRunner:
             self._status.error, pause = str(error), RETRY_S
         if self._status.state == "finished":
             return
-        if time.monotonic() - self._reported_at >= REPORT_S:
+        if monotonic() - self._reported_at >= REPORT_S:
             self._report()
         self._next = asyncio.get_running_loop().call_later(pause, self._step)
 
@@ -86,14 +86,14 @@ class WorkloadRunner:
             self._client = WorkloadProducer(bootstrap, self._node, workload, len(topic.partitions), status)
         else:
             self._client = WorkloadConsumer(bootstrap, self._node, workload, status)
-        self._stepped_at = time.monotonic()
+        self._stepped_at = monotonic()
         self._ends_at = self._stepped_at + (workload.duration or inf)
         status.state, status.error = "running", ""
         self._emit(WorkloadStarted(self._node, status.actor, status.topic, cause="the cluster file asks for it"))
         self._report()
 
     def _work(self, client: WorkloadProducer | WorkloadConsumer) -> int:
-        now = time.monotonic()
+        now = monotonic()
         if self._stepped_at >= self._ends_at:
             client.work(0)
             if client.settled:
@@ -120,7 +120,7 @@ class WorkloadRunner:
         self._report()
 
     def _report(self) -> None:
-        status, now = self._status, time.monotonic()
+        status, now = self._status, monotonic()
         running, records = status.state == "running", status.records - self._reported_records
         status.rate = round(records / max(now - self._reported_at, REPORT_S)) if running else 0
         if running and status.anomalies != self._reported_anomalies:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import time
-
 from msgspec.structs import asdict, replace
 
 from ....actors.kernel import Millis
 from ....storage.disk.interface import Buffer
 from ....storage.records.batch import HEADER_SIZE, parse_header
+from ...clock import wall_ns
 from ..codec import write_response
 from ..connection import Connection
 from ..messages.fetch import FetchRequest
@@ -112,7 +111,7 @@ class Interceptor:
     def _entry(self, request: Schema, context: RequestContext, named: list[Subject], rule: FaultRule | None) -> Request:
         session = context.session
         return Request(
-            time=time.time(),
+            time=wall_ns() / 1e9,
             node=self._node,
             connection=f"{session.host}:{session.port}" if session.host else "",
             api=context.header.api.name,

@@ -10,13 +10,13 @@ position of this byte says whether the count was reached before. This needs no l
 from __future__ import annotations
 
 import os
-import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Literal
 
 import msgspec
 
+from ...clock import wall_ns
 from .error_names import error_name
 
 When = Literal["received", "handled", "answered"]
@@ -68,7 +68,7 @@ class FaultRules:
 
     def add(self, rule: FaultRule) -> str:
         """Put a fault in force, and return its name."""
-        name = f"{time.time_ns()}-{os.getpid()}"
+        name = f"{wall_ns()}-{os.getpid()}"
         self._directory.mkdir(parents=True, exist_ok=True)
         self._path(name, "hits").touch()
         self._path(name, "new").write_bytes(msgspec.json.encode(rule))
