@@ -44,10 +44,12 @@ class KafkaClient(KafkaConnection):
         found: produce.PartitionProduceResponse = answer.responses[0].partition_responses[0]
         return found
 
-    def fetch(self, topic: metadata.MetadataResponseTopic, offset: int = 0, index: int = 0) -> fetch.PartitionData:
+    def fetch(
+        self, topic: metadata.MetadataResponseTopic, offset: int = 0, index: int = 0, wait_ms: int = 500
+    ) -> fetch.PartitionData:
         partition = fetch.FetchPartition(index, fetch_offset=offset, partition_max_bytes=1 << 20)
         wanted = fetch.FetchTopic(topic_id=topic.topic_id, partitions=[partition])
-        answer = self.ask(fetch.FetchRequest(max_wait_ms=500, min_bytes=1, topics=[wanted]))
+        answer = self.ask(fetch.FetchRequest(max_wait_ms=wait_ms, min_bytes=1, topics=[wanted]))
         found: fetch.PartitionData = answer.responses[0].partitions[0]
         return found
 

@@ -2,6 +2,7 @@
 
 import json
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -18,6 +19,7 @@ from barnabas.transport.kafka.messages.list_groups import ListGroupsRequest
 from barnabas.transport.kafka.messages.metadata import MetadataRequest, MetadataRequestTopic
 from barnabas.transport.kafka.messages.produce import PartitionProduceData
 from support.kafka_client import Closed, KafkaClient, batch, produce_request, values
+from support.real_clusters import eventually
 
 
 @pytest.fixture(scope="module")
@@ -213,3 +215,18 @@ def test_commands_inject_list_and_heal(capsys):
         assert client.ask(ListGroupsRequest()).error_code != 41
         assert [request["fault"] for request in json.loads(chaos("requests --json"))] == ["NOT_CONTROLLER", None]
         assert chaos("requests ListGroups").splitlines()[1].split()[-3:] == ["test", "-", "NOT_CONTROLLER"]
+
+
+@pytest.mark.parametrize("action", ["error", "disconnect"])
+def test_a_fault_reaches_a_fetch_that_waits_already(cluster, client, topic, action):
+    with KafkaClient(cluster.kafka) as consumer, ThreadPoolExecutor(1) as thread:
+        fetched = thread.submit(consumer.fetch, client.metadata(topic), wait_ms=60_000)
+        assert eventually(lambda: cluster.requests("Fetch"))
+        fault = getattr(cluster.faults, action)("Fetch", *["CORRUPT_MESSAGE"] * (action == "error"), topic=topic)
+        client.produce(topic, batch(b"a"))
+        if action == "error":
+            assert (fetched.result().error_code, values(fetched.result().records)) == (ErrorCode.CORRUPT_MESSAGE, [])
+        else:
+            assert isinstance(fetched.exception(), Closed)
+    assert fault.hits == 1
+    assert [request.fault is None for request in cluster.requests("Fetch")] == [True, False]

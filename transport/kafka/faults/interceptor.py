@@ -42,6 +42,25 @@ class Interceptor:
         named = list(subjects(request, levels_of(context.header.api, context.version), whole, self._topic_name))
         name, rule = self._claim(request, context, named)
         self._log.write(self._entry(request, context, named, rule))
+        if rule is None and isinstance(request, FetchRequest):
+            # A consumer fetches ahead, so its next fetch already waits for records when a test adds a fault.
+            response = await self._apply(name, None, run, request, context, connection)
+            name, rule = ("", None) if connection.closing else self._claim(request, context, named)
+            if rule is None:
+                return response
+            self._log.write(self._entry(request, context, named, rule))
+            request = replace(request, max_wait_ms=0)
+        return await self._apply(name, rule, run, request, context, connection)
+
+    async def _apply(
+        self,
+        name: str,
+        rule: FaultRule | None,
+        run: Handler,
+        request: Schema,
+        context: RequestContext,
+        connection: Connection,
+    ) -> Schema | None:
         early_ms = rule.delay_ms if rule is not None and rule.when == "received" else 0
         if early_ms or connection in self._held:
             await self._hold(name, early_ms, context, connection)
