@@ -8,9 +8,20 @@ from typing import TYPE_CHECKING
 
 from ..cluster.config.shipped import CONFIGS
 from . import upgrade
-from .common.arguments import DATA, Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, running
-from .common.cluster_options import add_cluster_options, named_config, with_options
-from .common.daemon import detach, fork_supervisor
+from .common.arguments import (
+    DATA,
+    Commands,
+    add_cluster,
+    add_data,
+    add_json,
+    admin_of,
+    data_of,
+    elsewhere,
+    given_data,
+    running,
+)
+from .common.cluster_options import add_cluster_options, is_shipped, named_config, with_options
+from .common.daemon import detach, fork_supervisor, outlive_the_reader
 from .common.ending_signals import interrupt_on_ending_signals
 from .common.majority import broker_state, lost_since, warn_if_lost
 
@@ -96,6 +107,8 @@ def run_up(arguments: argparse.Namespace) -> int:
     if arguments.example:
         print((CONFIGS / "three-brokers.toml").read_text("utf-8"), end="")
         return 0
+    if arguments.detach:
+        outlive_the_reader()
     began = time.monotonic()
     config = with_options(_chosen_config(arguments), arguments)
     supervised = any(config.restarts(node) for node in config.nodes)
@@ -153,13 +166,33 @@ def _chosen_config(arguments: argparse.Namespace) -> "ClusterConfig":
     stored = read_formatted(data_of(arguments)) if arguments.config is None else None
     if stored is None:
         config = named_config(arguments)
-        return config.with_data(arguments.data) if arguments.data else config
+        if data := given_data(arguments):
+            config = config.with_data(data)
+        if arguments.data is None and is_shipped(arguments.config):
+            _refuse_takeover(arguments.config, config)
+        return config
     if arguments.brokers not in (None, len(stored.config.brokers)):
         raise ClusterRefused(
             f"--brokers is {arguments.brokers}, but the cluster in {stored.directory} has "
             f"{len(stored.config.brokers)}: leave the option out, or start a new cluster with another --data."
         )
     return replace(stored.asked, topics=())  # a topic that was deleted since stays deleted
+
+
+def _refuse_takeover(name: str, config: "ClusterConfig") -> None:
+    """An example that comes with Barnabas must not write to the topics of another cluster, or change their configs."""
+    from pathlib import Path
+
+    from ..cluster.directory.layout import ClusterRefused, read_formatted
+
+    stored = read_formatted(Path(config.cluster.data))
+    if stored is None or stored.config.cluster.name == config.cluster.name:
+        return
+    if config.client_ids or config.topic_defaults != stored.config.topic_defaults:
+        raise ClusterRefused(
+            f"{stored.directory} has the cluster {stored.config.cluster.name}, whose topics `{name}` would change: "
+            f"give it a directory of its own, with `barnabas up {name} --data {name}-data`."
+        )
 
 
 def _start(config: "ClusterConfig") -> "tuple[FormattedCluster, ForkServer, Started]":

@@ -4,7 +4,7 @@ import argparse
 import os
 import signal
 
-from .common.arguments import BOOTSTRAP, Commands, WrongUsage
+from .common.arguments import BOOTSTRAP, DATA_VARIABLE, Commands, WrongUsage
 from .common.cluster_options import add_cluster_options, named_config, with_options
 from .common.ending_signals import interrupt_on_ending_signals
 
@@ -21,7 +21,7 @@ def register(commands: Commands) -> None:
             barnabas run --brokers 1 --kafka 9092 -- go test ./...  one broker at 127.0.0.1:9092
         """,
         notes=f"The command finds the cluster in the variable {SERVERS}.\n"
-        f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP}.",
+        f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.",
     )
     run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
     add_cluster_options(run)
@@ -41,7 +41,8 @@ def run_command(arguments: argparse.Namespace) -> int:
     default_signals()
     interrupt_on_ending_signals()
     with Cluster(config=in_one_directory(config)) as cluster:
-        return _call(words, {**os.environ, SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap})
+        places = {SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap, DATA_VARIABLE: str(cluster.directory)}
+        return _call(words, {**os.environ, **places})
 
 
 def _call(words: list[str], environment: dict[str, str]) -> int:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from ...cluster.directory.layout import FormattedCluster
 
 BOOTSTRAP = "BARNABAS_BOOTSTRAP"
+DATA_VARIABLE = "BARNABAS_DATA"
 DATA = "barnabas-data"
 PATHS = ("CONFIG", "DIR", "FILE", "PLAN", "SCENARIO")  # the metavars of arguments that may be paths
 _OTHER_WORDS = {"start": "up", "stop": "down", "status": "ps", "version": "--version", "help": "--help", "ls": "list"}
@@ -136,8 +137,12 @@ def add_json(parser: Parser) -> None:
 
 def elsewhere(arguments: argparse.Namespace) -> bool:
     """Return whether the arguments name a cluster by its address, and not by a data directory on this machine."""
-    given = arguments.bootstrap is not None
-    return given or (arguments.data is None and bool(os.environ.get(BOOTSTRAP)))
+    if arguments.bootstrap is not None or arguments.data is not None or not os.environ.get(BOOTSTRAP):
+        return arguments.bootstrap is not None
+    from ...cluster.directory.layout import read_formatted
+
+    here = read_formatted(data_of(arguments)) if given_data(arguments) else None  # `barnabas run` sets both variables
+    return here is None or here.bootstrap != os.environ[BOOTSTRAP]
 
 
 def bootstrap_of(arguments: argparse.Namespace) -> str:
@@ -180,9 +185,14 @@ def admin_of(arguments: argparse.Namespace) -> "Admin":
     return Admin(bootstrap)
 
 
+def given_data(arguments: argparse.Namespace) -> str | None:
+    """Return the data directory in --data or in the environment, or None if neither has one."""
+    return arguments.data or expand_home(os.environ.get(DATA_VARIABLE, "")) or None
+
+
 def data_of(arguments: argparse.Namespace) -> Path:
     """Return the data directory that the arguments name."""
-    return Path(arguments.data or DATA)
+    return Path(given_data(arguments) or DATA)
 
 
 def running(arguments: argparse.Namespace) -> "FormattedCluster":

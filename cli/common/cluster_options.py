@@ -47,10 +47,15 @@ def named_config(arguments: argparse.Namespace) -> "ClusterConfig":
         return local(arguments.brokers)
     if name is None:
         return load(default_config_path(), arguments.like)
+    return load(default_config_path(name) if is_shipped(name) else name, arguments.like)
+
+
+def is_shipped(name: str | None) -> bool:
+    """Whether CONFIG is the name of a cluster file that comes with Barnabas, and not a path."""
+    if name is None:
+        return False
     path = Path(name)
-    if name == path.stem and (not path.exists() or (path.is_dir() and (CONFIGS / f"{name}.toml").is_file())):
-        return load(default_config_path(name), arguments.like)
-    return load(name, arguments.like)
+    return name == path.stem and (not path.exists() or (path.is_dir() and (CONFIGS / f"{name}.toml").is_file()))
 
 
 def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":

@@ -1,5 +1,6 @@
 """Puts the supervisor of `up --detach` into the background. The command waits until the cluster is ready."""
 
+import io
 import os
 import signal
 import sys
@@ -7,7 +8,28 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer
+
     from ...cluster.directory.layout import FormattedCluster
+
+
+class _Pipe(io.FileIO):
+    """Drops what is written after the reader has gone."""
+
+    def write(self, data: "ReadableBuffer", /) -> int:
+        try:
+            return super().write(data)
+        except BrokenPipeError:
+            return memoryview(data).nbytes
+
+
+def outlive_the_reader() -> None:
+    """Let this process go on when nobody reads its output any more, as in `barnabas up -d | head -1`."""
+    for name in ("stdout", "stderr"):
+        stream = getattr(sys, name)
+        if stream is getattr(sys, f"__{name}__"):
+            pipe = io.BufferedWriter(_Pipe(stream.fileno(), "w", closefd=False))
+            setattr(sys, name, io.TextIOWrapper(pipe, stream.encoding, stream.errors, line_buffering=True))
 
 
 def fork_supervisor() -> tuple[int, int]:

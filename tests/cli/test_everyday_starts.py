@@ -82,3 +82,27 @@ sys.exit(7)
 @pytest.mark.parametrize(("words", "code"), [(["./missing"], 127), (["sh", "-c", "kill -9 $$"], 137)])
 def test_run_returns_the_exit_codes_of_a_shell(place, words, code):
     assert place.barnabas("run", "--config", "single", *words).code == code
+
+
+@pytest.mark.long
+def test_the_command_of_run_can_cause_faults_and_leaves_no_node_behind(place):
+    script = 'b() { "$0" -m barnabas "$@"; }; b chaos kill 2 && b restart 2 && b ps --json'
+    done = place.barnabas("run", "--chaos", "--", "sh", "-c", script, sys.executable)
+    assert done.code == 0 and done.out.count('"running"') == 3, done
+
+
+def test_a_shipped_workload_does_not_take_over_another_cluster(place, capsys):
+    before = format_cluster(local(3, name="shop"))
+    assert main.main(["up", "workload", "-d"]) == 1
+    assert "`barnabas up workload --data workload-data`" in capsys.readouterr().err
+    assert read_formatted(place.directory / "barnabas-data") == before
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("restart", ["never", "always"])
+def test_a_detached_cluster_stays_when_nobody_reads_the_output(place, restart):
+    (place.directory / "c.toml").write_text(f'[cluster]\nrestart = "{restart}"\n[[node]]\nid = 1\n')
+    with place.begin(["-m", "barnabas", "up", "-d", "c.toml"]) as up:
+        up.stdout.close()
+        assert up.wait(60) == 0
+    assert place.barnabas("down").out.startswith("stopped 1 node")
