@@ -87,6 +87,10 @@ class AdminGroups(GroupAdmin):
         """
         wait_for_steps(self._delete_group_offsets(group, partitions, timeout))
 
+    def remove_group_members(self, group: str, timeout: float = 30.0) -> None:
+        """Remove all members of a group, as if they had left. Those that still run join again. Raises UnknownGroup."""
+        wait_for_steps(self._remove_group_members(group, timeout))
+
     def delete_group(self, group: str, timeout: float = 30.0) -> None:
         """Delete a group without members, and its offsets. Raises GroupNotEmpty or UnknownGroup."""
         self._delete_group(group, timeout).wait()

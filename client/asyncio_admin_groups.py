@@ -90,6 +90,10 @@ class AsyncAdminGroups(GroupAdmin, OnLoop):
         """
         await self._bridge.steps(self._delete_group_offsets(group, partitions, timeout))
 
+    async def remove_group_members(self, group: str, timeout: float = 30.0) -> None:
+        """Remove all members of a group, as if they had left. Those that still run join again. Raises UnknownGroup."""
+        await self._bridge.steps(self._remove_group_members(group, timeout))
+
     async def delete_group(self, group: str, timeout: float = 30.0) -> None:
         """Delete a group without members, and its offsets. Raises GroupNotEmpty or UnknownGroup."""
         await self._bridge.answer(self._delete_group(group, timeout))

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from ..actors.clients.admin import OffsetsLookedUp
 from ..actors.clients.commands import AskAllCoordinators, AskCoordinator, LookUp
 from ..actors.errors import ErrorCode
+from ..actors.messages.classic_groups import LeaveGroup, LeavingMember
 from ..actors.messages.describe_cluster import Described
 from ..actors.messages.envelope import Partition, TopicId
 from ..actors.messages.group_admin import (
@@ -115,6 +116,13 @@ class GroupAdmin(AdminCore):
         description = yield from self._describe_cluster(timeout)
         ids = ids_of(description, partitions)
         yield from self._delete_offsets(group, list(ids.values()), names_of(description), timeout)
+
+    def _remove_group_members(self, group: str, timeout: float) -> Steps[None]:
+        members = (yield from self._describe_group(group, timeout)).members
+        leaving = [LeavingMember(each.member, each.instance, "an admin client removed it") for each in members]
+        if leaving:
+            request, ms = LeaveGroup(0, group, ANY_TERM, leaving), int(timeout * 1000)
+            yield from self._ask(lambda reply: AskCoordinator(reply, request, ms), timeout, lambda answer: None)
 
     # --- Single requests
 

@@ -22,6 +22,7 @@ from ..transport.node_loop import CLIENT, Ending, NodeLoop
 from .errors import BarnabasError, ForkedClient
 from .internals.descriptor_shares import DescriptorShare
 from .internals.fork_guard import forks
+from .internals.green_threads import refuse_green_threads
 
 
 class ZeroMqRuntime:
@@ -41,6 +42,7 @@ class ZeroMqRuntime:
     def start(self, make: Callable[[], Actor]) -> None:
         """Create the actor, and start to run it in a thread. Raises BarnabasError if descriptors are lacking."""
         assert self._node_loop is None, "a runtime starts once"
+        refuse_green_threads("a client of Barnabas")
         actor = make()
         leadership = getattr(actor, "leadership", None)
         self._leadership = leadership if isinstance(leadership, LeadershipCache) else None

@@ -23,8 +23,9 @@ from msgspec.structs import replace
 
 from ..client import Admin, Consumer, Producer
 from ..client.arguments import FOREVER, ConfigValue, as_amount
-from ..client.errors import BarnabasError
-from ..client.internals.fork_guard import ForkGuard
+from ..client.errors import BarnabasError, UnknownGroup
+from ..client.internals.fork_guard import ForkGuard, forks
+from ..client.internals.green_threads import refuse_green_threads
 from ..client.internals.signatures import checked
 from ..transport.clock import monotonic
 from .config.broker_configs import with_like, with_topic_defaults
@@ -34,8 +35,9 @@ from .config.settings import Faults, Like, LinkKind
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
 from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
-from .launch.readiness import await_committed, await_in_sync
+from .launch.readiness import await_committed, await_failover, await_in_sync, loaded_groups
 from .launch.start_topics import create_topics
+from .launch.startup import can_serve
 from .launch.supervisor import choosing_ports, prepare
 from .snapshots import Snapshot, check_usable, copy_identities, fork_config, load_into, save
 
@@ -43,6 +45,9 @@ if TYPE_CHECKING:
     from .faults.protocol import ProtocolFaults, Requests
     from .faults.time_control import TimeControl
     from .workloads.status import WorkloadStatus
+
+_started: "set[Cluster]" = set()
+"""A cluster runs until `stop`, also if the program keeps only its address. Its collection would remove its data."""
 
 
 @checked()
@@ -106,6 +111,7 @@ class Cluster:
         self._formatted: FormattedCluster | None = None
         self._backend: NodeBackend | None = None
         self._admin: Admin | None = None
+        self._admin_forks = 0  # tells the process that created `_admin`: a forked child needs its own
         self._origin: Snapshot | None = None  # None: this cluster is not a fork
 
     # --- Start and stop ---
@@ -118,8 +124,11 @@ class Cluster:
         """
         if self._backend is not None:
             raise ClusterRefused("this cluster is started already: stop it first.")
+        if self._isolation == "thread":
+            refuse_green_threads('a cluster with isolation="thread"', with_queues=True)
         self._guard = ForkGuard("cluster")
         choosing_ports(self._start_once)
+        _started.add(self)
         return self
 
     def _start_once(self) -> None:
@@ -137,7 +146,7 @@ class Cluster:
                 self._create_topics()
             else:
                 load_into(self._formatted, self._origin)  # meanwhile the launcher imports its modules
-                self._start_in_sync()
+                self._start_copy()
         except BaseException:
             self._clean_up(temporary, directory)
             raise
@@ -172,6 +181,7 @@ class Cluster:
         self._clean_up(temporary, self.directory)
 
     def _clean_up(self, temporary: bool, directory: Path) -> None:
+        _started.discard(self)
         self._close_admin()
         if self._backend is not None:
             self._backend.close()
@@ -213,7 +223,8 @@ class Cluster:
     def restore(self, snapshot: Snapshot) -> None:
         """Return to a snapshot, on the same ports, with all nodes running and all links healed.
 
-        Clients may live on. For them it is like an unclean election: the newest records are gone.
+        Clients may live on. For them it is like an unclean election: the newest records are gone. Group members must
+        join again.
         """
         check_usable(snapshot)
         if snapshot.source.cluster_id != self.formatted.cluster_id or self.nodes != snapshot.nodes:
@@ -226,7 +237,7 @@ class Cluster:
         load_into(self.formatted, snapshot)
         if self._data is not None:
             os.sync()  # the checkpoints among the copies say that the records are on disk
-        self._start_in_sync()
+        self._start_copy()
 
     @classmethod
     def fork(cls, snapshot: Snapshot, *, isolation: Isolation | None = None) -> Self:
@@ -248,6 +259,15 @@ class Cluster:
         self._running_backend().start()
         await_in_sync(self._own_admin())
         self._own_admin().elect_leaders()  # otherwise the broker that stopped last leads every partition
+
+    def _start_copy(self) -> None:
+        """Start on the data of a snapshot. Its group members would keep their partitions until their sessions end."""
+        self._start_in_sync()
+        admin = self._own_admin()
+        for listed in loaded_groups(admin):
+            if listed.state != "Empty":
+                with suppress(UnknownGroup):
+                    admin.remove_group_members(listed.group)
 
     # --- Addresses and directories ---
 
@@ -377,6 +397,9 @@ class Cluster:
     def restart(self, *nodes: int) -> None:
         """Start nodes again on the same ports and data, and return when they serve. Running nodes are stopped first.
 
+        Without a majority of the controllers no broker can serve. Then the call returns when the nodes listen, and the
+        call that completes the majority waits for them too.
+
         Raises ClusterRefused if one of these nodes does not serve. The others keep running.
         """
         self._running_backend(*nodes).restart(nodes)
@@ -440,7 +463,11 @@ class Cluster:
         parts = {"days": (days, 86_400), "hours": (hours, 3_600), "minutes": (minutes, 60), "seconds": (seconds, 1)}
         parts["by"] = (by.total_seconds(), 1)
         total = sum(as_amount(name, amount, 0, FOREVER) * unit for name, (amount, unit) in parts.items())
-        self._time_control().advance(round(total * 1000), sessions=sessions)
+        control, running = self._time_control(), self._running_backend().running()
+        dead = set(self.nodes) - set(self.alive())
+        if dead and can_serve(self.formatted.config, running):
+            await_failover(self._own_admin(), dead, running)  # only a leader deletes records
+        control.advance(round(total * 1000), sessions=sessions)
 
     def freeze(self) -> AbstractContextManager[object]:
         """Stop the timeouts for silent brokers, controllers and group members, until `thaw` or the end of a `with`
@@ -475,6 +502,6 @@ class Cluster:
             self._admin = None
 
     def _own_admin(self) -> Admin:
-        if self._admin is None:
-            self._admin = self.admin()
+        if self._admin is None or self._admin_forks != forks():
+            self._admin, self._admin_forks = self.admin(), forks()
         return self._admin

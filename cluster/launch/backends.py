@@ -28,7 +28,7 @@ from ..directory.temporary_directories import DirectoryRemover
 from ..faults.links.control import LinkControl
 from ..faults.links.cuts import Cuts
 from .remote_launcher import RemoteLauncher
-from .startup import Launching, start
+from .startup import NO_NODES, Launching, start
 from .supervisor import start_links, stop_nodes
 
 Isolation = Literal["process", "thread"]
@@ -82,8 +82,8 @@ class NodeBackend(Protocol):
     """The nodes of one cluster. After `close`, no node is running."""
 
     def start(self, nodes: Sequence[int] = ()) -> None:
-        """Start these nodes, and return when all of them serve. Raises ClusterRefused if one does not. Without `nodes`,
-        start all nodes, and warn about those that cannot start.
+        """Start these nodes, and return when all of them serve, or only listen if too few controllers run. Raises
+        ClusterRefused if one does not. Without `nodes`, start all nodes, and warn about those that cannot start.
         """
         ...
 
@@ -115,13 +115,21 @@ class NodeBackend(Protocol):
         ...
 
 
-def _start(formatted: FormattedCluster, launcher: Launching, nodes: Sequence[int]) -> None:
-    """Start nodes with this launcher, as `NodeBackend.start` describes."""
-    started = start(formatted, launcher, nodes)
-    if started.troubles and (nodes or not started.serving):
-        raise ClusterRefused(" ".join(started.troubles))
-    for trouble in started.troubles:
-        warnings.warn(trouble, RuntimeWarning, stacklevel=2)
+class _Starter:
+    """Starts nodes with a launcher, as `NodeBackend.start` describes."""
+
+    def __init__(self, formatted: FormattedCluster, launcher: Launching) -> None:
+        self._formatted = formatted
+        self._launcher = launcher
+        self._early = NO_NODES
+
+    def start(self, nodes: Sequence[int], running: Sequence[int]) -> None:
+        started = start(self._formatted, self._launcher, nodes, running=running, early=self._early)
+        self._early = started.early
+        if started.troubles and (nodes or not started.serving):
+            raise ClusterRefused(" ".join(started.troubles))
+        for trouble in started.troubles:
+            warnings.warn(trouble, RuntimeWarning, stacklevel=2)
 
 
 class ProcessBackend:
@@ -131,10 +139,11 @@ class ProcessBackend:
         self._formatted = formatted
         self._temporary = temporary
         self._launcher = RemoteLauncher(formatted.directory, temporary=temporary)
+        self._starter = _Starter(formatted, self._launcher)
 
     def start(self, nodes: Sequence[int] = ()) -> None:
         start_links(self._formatted, self._launcher)
-        _start(self._formatted, self._launcher, nodes)
+        self._starter.start(nodes, self.running())
 
     def stop(self, patience: float) -> None:
         stop_nodes(self._formatted, living(self._directory), patience)
@@ -192,10 +201,11 @@ class ThreadBackend:
         from ..node.threads import EmbeddedCluster  # imported here, because processes do not need it
 
         self._embedded = EmbeddedCluster(formatted)
+        self._starter = _Starter(formatted, self._embedded)
 
     def start(self, nodes: Sequence[int] = ()) -> None:
         self._embedded.start_links()
-        _start(self._formatted, self._embedded, nodes)
+        self._starter.start(nodes, self.running())
 
     def stop(self, patience: float) -> None:
         voters = [node.id for node in self._formatted.config.controllers]

@@ -1,24 +1,30 @@
 """Waits for states of a cluster that no request can wait for."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from contextlib import suppress
 from functools import partial
 
 from ...actors.messages.envelope import Partition
+from ...actors.messages.group_admin import GroupListing
+from ...actors.metadata.internal_topics import GROUP_OFFSETS
+from ...actors.metadata.topic_configs import TopicConfigs
 from ...client import Admin
+from ...client.errors import BarnabasError
 from ...transport.clock import monotonic
 from ..directory.layout import ClusterRefused
 
 PATIENCE = 60.0  # seconds
+FAILOVER_PATIENCE = 10.0
 
 
-def wait_until(condition: Callable[[], bool], otherwise: str) -> None:
+def wait_until(condition: Callable[[], bool], otherwise: str, patience: float = PATIENCE) -> None:
     """Return when the condition holds. Raises ClusterRefused, with the words `otherwise`, if it never does."""
     began = monotonic()
     while not condition():
         waited = monotonic() - began
-        if waited > PATIENCE:
-            raise ClusterRefused(f"{otherwise} after {PATIENCE:g} s.")
+        if waited > patience:
+            raise ClusterRefused(f"{otherwise} after {patience:g} s.")
         time.sleep(min(0.001 + waited / 10, 0.1))
 
 
@@ -45,3 +51,41 @@ def await_in_sync(admin: Admin) -> None:
         return all(found.leader != -1 and len(found.isr) == len(found.replicas) for found in partitions)
 
     wait_until(in_sync, "not all replicas are in sync")
+
+
+def await_failover(admin: Admin, dead: Collection[int], running: Collection[int]) -> None:
+    """Wait until running brokers have taken over the partitions and groups of dead ones. Other faults may prevent that,
+    so the function gives up after a while, without an error.
+    """
+
+    def taken_over() -> bool:
+        topics = admin.describe_cluster(FAILOVER_PATIENCE).topics
+        places = [(topic, part) for topic in topics for part in topic.partitions if part.leader != -1]
+        if any(node in dead for _, part in places for node in part.isr):
+            return False
+        logs = {
+            (broker, log.partition): log
+            for broker in {part.leader for _, part in places if part.leader in running}
+            for log in admin.describe_logs(broker, timeout=FAILOVER_PATIENCE)
+        }
+        for topic, part in places:
+            if part.leader not in running:
+                continue
+            key = part.leader, Partition(topic.id, part.index)
+            if key not in logs or logs[key].leader_epoch < part.leader_epoch:
+                return False
+            commits = len(part.isr) >= TopicConfigs(topic.configs).effective_min_insync(len(part.replicas))
+            if commits and logs[key].hw < ends.setdefault(key, logs[key].end):
+                return False
+        return True
+
+    ends: dict[tuple[int, Partition], int] = {}  # when the leader was first seen: producers may go on writing
+    with suppress(BarnabasError, ClusterRefused):
+        wait_until(taken_over, "", FAILOVER_PATIENCE)
+        loaded_groups(admin, FAILOVER_PATIENCE)
+
+
+def loaded_groups(admin: Admin, timeout: float = PATIENCE) -> list[GroupListing]:
+    """Return all groups, when their coordinators have loaded them."""
+    used = any(topic.name == GROUP_OFFSETS for topic in admin.describe_cluster(timeout).topics)
+    return admin.list_groups(timeout=timeout) if used else []

@@ -14,17 +14,20 @@ The start waits as long as nodes make progress (`start_progress`). It stops wait
 new for PATIENCE seconds. Nodes that are still alive then continue.
 """
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path
+from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
 from ...actors.quorum.voters import is_majority
 from ...transport.clock import monotonic
+from ..config.settings import ClusterConfig
 from ..directory.formatting import never_used
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken
 from ..node.reports import NodeReport
 
 PATIENCE = 30.0  # seconds without progress
+NO_NODES: Mapping[int, int] = MappingProxyType({})
 
 
 class Launching(Protocol):
@@ -45,6 +48,13 @@ class Started(NamedTuple):
     serving: tuple[int, ...]  # the nodes whose brokers serve
     troubles: tuple[str, ...]  # for each other node, a sentence that says why it does not serve
     ended: tuple[NodeReport, ...]  # the reports about nodes whose processes have ended
+    early: Mapping[int, int] = NO_NODES  # the process ids of the nodes that wait for a majority of the controllers
+
+
+def can_serve(config: ClusterConfig, running: Collection[int]) -> bool:
+    """Whether these nodes have a broker and a majority of the controllers."""
+    voters = {node.id for node in config.controllers}
+    return is_majority(voters.intersection(running), voters) and any(node.id in running for node in config.brokers)
 
 
 def start(
@@ -53,16 +63,25 @@ def start(
     nodes: Collection[int] = (),
     say: Callable[[str], None] = lambda text: None,
     clock: Callable[[], float] = monotonic,
+    *,
+    running: Collection[int] | None = None,
+    early: Mapping[int, int] = NO_NODES,
 ) -> Started:
     """Start these nodes, or all nodes if none is given. Return when each of them serves or cannot start.
 
     Raises ClusterRefused if so many nodes cannot start that the others cannot serve without them. At the first start of
     a cluster, one such node is enough. After an exception, the caller ends the remaining nodes. `say` receives a
     sentence about each node that takes long.
+
+    `running` has the other nodes that run, if the caller knows them. If no broker can serve with these, the start waits
+    only until the nodes listen. Its result then has them in `early`, for the next start, which waits for them too.
     """
     chosen = [node.id for node in formatted.config.nodes if not nodes or node.id in nodes]
     first = all(never_used(formatted.config.data_of(node)) for node in formatted.config.nodes)
     startup = _Startup(formatted, {node: launcher.start(node) for node in chosen}, whole=not nodes, first=first)
+    if running is not None:
+        others = {node: pid for node, pid in early.items() if node in running and node not in chosen}
+        startup.join(others, serves=can_serve(formatted.config, {*running, *chosen}))
     deadline = clock() + PATIENCE
     while startup.waiting and (rest := deadline - clock()) > 0:
         for report in launcher.reports(rest):
@@ -86,13 +105,26 @@ class _Startup:
         self._ended: list[NodeReport] = []
         self._progress: dict[int, str] = {}
         self.waiting = set(started)  # nodes that neither serve nor have ended; a failed node stays until it ends
+        self._early: set[int] = set()  # brokers that cannot serve yet; the start waits only until they listen
+
+    def join(self, earlier: Mapping[int, int], *, serves: bool) -> None:
+        """Add brokers that listen since an earlier start. `serves`: the cluster has enough nodes now."""
+        self._started |= earlier
+        self._brokers |= earlier.keys()
+        if serves:
+            self.waiting |= earlier.keys()
+        else:
+            self._early = set(self._brokers)
 
     def hear(self, report: NodeReport) -> bool:
         """Process a report, and return whether it is about one of these nodes."""
         node = report.node
         if node not in self._started or (report.pid and report.pid != self._started[node]):
             return False
-        if report.kind == "unfenced" or (report.kind == "listening" and node not in self._brokers):
+        if report.kind == "unfenced":
+            self.waiting.discard(node)
+            self._early.discard(node)
+        elif report.kind == "listening" and (node in self._early or node not in self._brokers):
             self.waiting.discard(node)
         elif report.kind == "progress":
             self._progress[node] = report.text
@@ -129,8 +161,9 @@ class _Startup:
                 f"node {node} is running, but has made no progress for {PATIENCE:g} s ({doing}): see "
                 f"{log_of(self._formatted, node)}."
             )
-        serving = tuple(sorted(self._brokers - troubles.keys()))
-        return Started(serving, tuple(troubles[node] for node in sorted(troubles)), tuple(self._ended))
+        serving = tuple(sorted(self._brokers - troubles.keys() - self._early))
+        early = {node: self._started[node] for node in self._early - troubles.keys()}
+        return Started(serving, tuple(troubles[node] for node in sorted(troubles)), tuple(self._ended), early)
 
 
 def await_process(formatted: FormattedCluster, launcher: Launching, node: int, pid: int) -> None:

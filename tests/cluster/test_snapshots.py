@@ -3,7 +3,7 @@
 import hashlib
 import select
 import socket
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from itertools import islice
 
 import confluent_kafka
@@ -162,3 +162,25 @@ def test_a_fork_never_connects_to_the_addresses_of_the_original():
         save(state)
         Cluster.fork(state).stop()
         assert select.select(old, [], [], 0)[0] == []
+
+
+@pytest.mark.long
+def test_a_copy_has_the_offsets_of_groups_but_not_their_members():
+    kinds = {"classic": {}, "static": {"group.instance.id": "a"}, "heartbeats": {"group.protocol": "consumer"}}
+    with Cluster(1, isolation="thread", topics=["orders"]) as cluster, ExitStack() as stack:
+        write(cluster, [b"first"])
+        with ExitStack() as members:
+            for group, options in kinds.items():
+                options |= {"bootstrap.servers": cluster.kafka, "group.id": group, "auto.offset.reset": "earliest"}
+                consumer = members.enter_context(closing(confluent_kafka.Consumer(options)))
+                consumer.subscribe(["orders"])
+                consumer.commit(consumer.poll(60), asynchronous=False)
+            native = members.enter_context(cluster.consumer("orders", group="native"))
+            next(iter(native))
+            native.commit()
+            state = stack.enter_context(cluster.snapshot())
+        cluster.restore(state)
+        for copy in (cluster, stack.enter_context(Cluster.fork(state))):
+            with copy.admin() as admin:
+                for group in (*kinds, "native"):
+                    assert (admin.describe_group(group).members, admin.group_offsets(group)) == ([], {("orders", 0): 1})

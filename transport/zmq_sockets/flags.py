@@ -25,5 +25,8 @@ def events_of(socket: zmq.Socket[bytes]) -> int:
     """Return whether the socket is READABLE and WRITABLE now. Call this again after each use of the socket, because the
     file descriptor does not signal every change.
     """
-    ready = zmq_poll([(socket, _BOTH)], 0)  # it reads ZMQ_EVENTS, and pyzmq looks up no option in its enumeration
+    try:
+        ready = zmq_poll([(socket, _BOTH)], 0)  # it reads ZMQ_EVENTS, and pyzmq looks up no option in its enumeration
+    except OverflowError:  # pyzmq keeps `time.monotonic()` in 32 bits, and freezegun may set that beyond 2038
+        return int(socket.get(zmq.EVENTS))
     return ready[0][1] if ready else 0

@@ -1,5 +1,6 @@
 """`Cluster.advance` and `Cluster.freeze` with real processes."""
 
+import socket
 import time
 from datetime import timedelta
 
@@ -9,6 +10,7 @@ from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
 from barnabas.cli.main import main
 from barnabas.cluster.directory.layout import ClusterRefused
+from barnabas.transport.endpoints import host_and_port
 from barnabas.transport.kafka.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.transport.kafka.messages.heartbeat import HeartbeatRequest
 from barnabas.transport.kafka.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
@@ -132,3 +134,20 @@ def test_time_only_moves_forward_by_numbers(cluster, wrong):
 def test_a_cluster_without_faults_keeps_its_time():
     with Cluster(brokers=1, isolation="thread") as cluster, pytest.raises(ClusterRefused, match="allowed"):
         cluster.advance(days=1)
+
+
+@pytest.mark.parametrize("isolation", ["thread", pytest.param("process", marks=pytest.mark.long)])
+def test_records_expire_right_after_a_kill_and_dead_nodes_return_one_by_one(isolation):
+    with Cluster(isolation=isolation, faults="allowed", topics=["week"]) as cluster:
+        write(cluster, "week", "old")
+        cluster.kill(cluster.leader("week", 0))
+        cluster.advance(days=8)
+        assert first_offset(cluster, "week") == 1
+
+        for node in cluster.alive():
+            cluster.kill(node)
+        for node in cluster.nodes:
+            cluster.restart(node)
+        for address in cluster.kafka.split(","):
+            socket.create_connection(host_and_port(address)).close()  # only a broker that serves accepts
+        write(cluster, "week", "new")

@@ -90,7 +90,7 @@ def test_the_others_serve_without_a_node_that_cannot_start(three: FormattedClust
     ended = NodeReport("ended", 2, "exit code 1", pid=102)
     nodes = Played((1, NodeReport("failed", 2, BROKEN)), (0, ended), (1, serves(1)), (1, serves(3)))
     started = start(three, nodes, clock=lambda: nodes.now)
-    assert started == ((1, 3), (BROKEN,), (ended,))
+    assert started == ((1, 3), (BROKEN,), (ended,), {})
 
 
 def test_a_start_is_refused_as_soon_as_no_majority_of_controllers_is_left(three: FormattedCluster) -> None:
