@@ -8,12 +8,14 @@ repair could undo everything that a test can do, for example advancing the time.
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, NoReturn, Protocol, cast
 
 import pytest
 
 from ..client import Admin
 from ..client.arguments import as_whole
+from ..client.errors import NoBrokers
+from ..client.internals.fork_guard import forks
 from ..cluster.cluster import Cluster
 from ..cluster.config.loading import MAX_BROKERS, local
 from ..cluster.config.overrides import for_chaos
@@ -21,13 +23,16 @@ from ..cluster.directory.discovery import existing
 from ..cluster.directory.event_file import Tails
 from ..cluster.directory.layout import FormattedCluster
 from ..cluster.event_summary import summarize
+from ..transport.clock import wall_ns
+from ..transport.endpoints import is_address
 from .topics import create_on_all_replicas, unique_name, unless_gone_or_kept
 
 SHARED_DIRECTORY = "barnabas_directory"  # a key of `workerinput`
 REPORTED_LINES = 200
+PROBE_SECONDS = 10.0  # for the first answer of a cluster that a suite has started itself
 
 _OWN_CLUSTER = pytest.StashKey[FormattedCluster]()
-_BEGAN_MS = pytest.StashKey[int]()
+_SESSION_TOPIC = pytest.StashKey[bool]()
 
 
 class Worker(Protocol):
@@ -44,7 +49,8 @@ class Fixtures:
         self._config = config
         self._open = ExitStack()
         self._session: FormattedCluster | None = None  # None: no test has needed it yet
-        self._admin: Admin | None = None  # of the session's cluster; None: no test has needed a topic yet
+        self._admins: dict[int, Admin] = {}  # of the session's cluster; a test in a forked process needs its own
+        self._began_ms = wall_ns() // 1_000_000  # of the present test
         config.add_cleanup(self._open.close)
 
     # --- Fixtures ---
@@ -93,20 +99,39 @@ class Fixtures:
         with _wrong_options("the options of the fixture `kafka_topic`"):
             options = _marked(request.node, "kafka_topic", ("partitions", "replication", "configs"))
         name = unique_name(request.node.name)
+        own = None
         if "kafka_cluster" in request.fixturenames:
-            cluster: Cluster = request.getfixturevalue("kafka_cluster")
-            with cluster.admin() as admin:  # the topic ends with this cluster, which may be too broken to delete it
+            own = _bootstrap_of("kafka_cluster", request.getfixturevalue("kafka_cluster"))
+            with Admin(own) as admin:  # the topic ends with this cluster, which may be too broken to delete it
+                own_id = _cluster_id("kafka_cluster", admin)
                 create_on_all_replicas(admin, name, **options)
             if "kafka" not in request.fixturenames:
                 yield name
                 return
-        session = self.session_cluster()
-        if self._admin is None:
-            self._admin = self._open.enter_context(Admin(session.bootstrap))
-        create_on_all_replicas(self._admin, name, **options)
-        yield name
-        with unless_gone_or_kept():
-            self._admin.delete_topic(name)
+        with self._admin_of_kafka(request) as admin:
+            if own is not None and admin.describe_cluster().cluster_id == own_id:
+                yield name
+                return
+            create_on_all_replicas(admin, name, **options)
+            yield name
+            with unless_gone_or_kept():
+                admin.delete_topic(name)
+
+    @contextmanager
+    def _admin_of_kafka(self, request: pytest.FixtureRequest) -> Iterator[Admin]:
+        """Lend an admin client of the cluster behind the fixture `kafka`, which may be the suite's own."""
+        circle = "kafka_topic" in _needed_by("kafka", request.node)  # then its value cannot be there yet
+        value = self.session_cluster().kafka if circle else request.getfixturevalue("kafka")
+        session = self._session
+        if session is None or (_addresses(value) is not None and _addresses(value) != session.kafka):
+            with Admin(_bootstrap_of("kafka", value)) as admin:
+                _cluster_id("kafka", admin)
+                yield admin
+            return
+        request.node.stash[_SESSION_TOPIC] = True  # the value is our address, or something that was made from it
+        if forks() not in self._admins:
+            self._admins[forks()] = self._open.enter_context(Admin(session.bootstrap))
+        yield self._admins[forks()]
 
     def _brokers(self) -> int:
         text = str(self._config.getini("kafka_brokers"))
@@ -123,12 +148,21 @@ class Fixtures:
             configs[name.strip()] = value
         return configs
 
+    def _uses_session_cluster(self, item: pytest.Item) -> bool:
+        value = getattr(item, "funcargs", {}).get("kafka")
+        ours = self._session is not None and _addresses(value) == self._session.kafka
+        return ours or _SESSION_TOPIC in item.stash
+
     # --- Hooks ---
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self) -> None:
+        self._began_ms = wall_ns() // 1_000_000
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> None:
         marked = any(marker.name == "kafka_cluster" for marker in item.own_markers)
-        if marked and _uses_session_cluster(item) and _OWN_CLUSTER not in item.stash:
+        if marked and self._uses_session_cluster(item) and _OWN_CLUSTER not in item.stash:
             pytest.fail(
                 "the marker `kafka_cluster` cannot change the cluster that all tests share: use the fixture "
                 "`kafka_cluster`, or ini options such as kafka_brokers",
@@ -137,19 +171,52 @@ class Fixtures:
 
     @pytest.hookimpl(hookwrapper=True)  # the older kind of wrapper, which pytest 7 knows too
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
-        began_ms = item.stash.setdefault(_BEGAN_MS, int(call.start * 1000))
         report: pytest.TestReport = (yield).get_result()
         if not report.failed:
             return
         if _OWN_CLUSTER in item.stash and call.when != "teardown":
             report.sections.append(("What kafka_cluster did", _explain(item.stash[_OWN_CLUSTER], 0)))
-        if self._session is not None and _uses_session_cluster(item):
-            report.sections.append(("What kafka did", _explain(self._session, began_ms)))
+        if self._session is not None and self._uses_session_cluster(item):
+            report.sections.append(("What kafka did", _explain(self._session, self._began_ms)))
 
 
-def _uses_session_cluster(item: pytest.Item) -> bool:
-    names = getattr(item, "fixturenames", ())
-    return "kafka" in names or ("kafka_topic" in names and "kafka_cluster" not in names)
+def _needed_by(fixture: str, item: pytest.Item) -> list[str]:
+    """Return the fixtures that one of a test's fixtures is built on. pytest has no public name for this."""
+    definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
+    names = [fixture]
+    for name in names:
+        names.extend({needed for each in definitions.get(name, ()) for needed in each.argnames}.difference(names))
+    return names
+
+
+def _addresses(value: object) -> str | None:
+    """Return the addresses of the cluster that the value of a fixture stands for, or None if it is something else."""
+    if isinstance(value, Cluster):
+        return value.bootstrap
+    if hasattr(type(value), "get_bootstrap_server"):  # a KafkaContainer
+        value = cast(Any, value).get_bootstrap_server()
+    given = value.split(",") if isinstance(value, str) else value if isinstance(value, list | tuple) else ()
+    places = [str(place).strip().removeprefix("PLAINTEXT://") for place in given]
+    return ",".join(places) if places and all(map(is_address, places)) else None
+
+
+def _bootstrap_of(fixture: str, value: object) -> str:
+    return _addresses(value) or _not_ours(fixture, f"whose value has the type {type(value).__name__}")
+
+
+def _cluster_id(fixture: str, admin: Admin) -> str:
+    try:
+        return admin.describe_cluster(PROBE_SECONDS).cluster_id
+    except NoBrokers:
+        _not_ours(fixture, "where no broker of Barnabas answers")
+
+
+def _not_ours(fixture: str, what: str) -> NoReturn:
+    raise pytest.fail.Exception(
+        f"`kafka_topic` creates its topic in the cluster of the fixture `{fixture}`, {what}: let it return "
+        "the addresses of a Barnabas cluster, a Cluster or a KafkaContainer, or give it another name",
+        pytrace=False,
+    ) from None
 
 
 def _marked(item: pytest.Item, name: str, known: tuple[str, ...]) -> dict[str, Any]:

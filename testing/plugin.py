@@ -6,9 +6,11 @@ not imported already. PYTEST_DONT_REWRITE
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Iterator, Sequence
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 import pytest
@@ -28,7 +30,67 @@ class _PlainImports:
     """
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
-        return PathFinder.find_spec(name, path) if name.startswith("barnabas.") else None
+        spec = PathFinder.find_spec(name, path) if name.startswith("barnabas.") else None
+        if spec is not None and isinstance(spec.loader, SourceFileLoader):
+            spec.loader = _StandardLibraryFirst(spec.loader.name, spec.loader.path)
+        return spec
+
+
+class _StandardLibraryFirst(SourceFileLoader):
+    """Loads a module of Barnabas. pytest puts the folders of tests before the standard library, and they may have a
+    `queue.py`. Then Barnabas gets Python's module, and the tests still get their own.
+    """
+
+    _loading = False  # another module of Barnabas is being loaded, and has looked at the folders
+
+    def exec_module(self, module: ModuleType) -> None:
+        if _StandardLibraryFirst._loading:
+            return super().exec_module(module)
+        _StandardLibraryFirst._loading = True
+        try:
+            return self._exec_with_path(module)
+        finally:
+            _StandardLibraryFirst._loading = False
+
+    def _exec_with_path(self, module: ModuleType) -> None:
+        standard = os.path.dirname(os.__file__)
+        before = sys.path[: sys.path.index(standard)] if standard in sys.path else []
+        folders = [folder for folder in before if _standard_names(folder)]
+        if not folders:
+            return super().exec_module(module)
+        names = {name for folder in folders for name in _standard_names(folder)}
+        names -= {name for name in names if name in sys.modules and not _lies_in(sys.modules[name], folders)}
+        path, hidden = sys.path[:], _take_modules(names)
+        sys.path.sort(key=lambda folder: folder in folders)
+        try:
+            return super().exec_module(module)
+        finally:
+            sys.path[:] = path
+            _take_modules(names)
+            sys.modules.update(hidden)
+
+
+def _standard_names(folder: str) -> set[str]:
+    """Return the names of the modules and packages in a folder that the standard library has too."""
+    try:
+        files = os.listdir(folder or ".")
+    except OSError:
+        return set()
+    return {
+        name
+        for name in sys.stdlib_module_names.intersection(file.removesuffix(".py") for file in files)
+        if any(os.path.isfile(os.path.join(folder, file)) for file in (f"{name}.py", f"{name}/__init__.py"))
+    }
+
+
+def _lies_in(module: ModuleType, folders: list[str]) -> bool:
+    file = str(getattr(module, "__file__", "")).removesuffix("/__init__.py")
+    return os.path.dirname(file) in map(os.path.abspath, folders)
+
+
+def _take_modules(names: set[str]) -> dict[str, ModuleType]:
+    """Remove these modules and their parts from the imported ones, and return them."""
+    return {name: sys.modules.pop(name) for name in list(sys.modules) if name.partition(".")[0] in names}
 
 
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
@@ -53,6 +115,15 @@ def pytest_configure(config: pytest.Config) -> None:
         "kafka_topic(partitions=-1, replication=-1, configs=None): options of the fixture `kafka_topic`",
     ):
         config.addinivalue_line("markers", marker)
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Under gevent, refuse our `kafka_topic` before another fixture has started a cluster for it."""
+    definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).get("kafka_topic")
+    if definitions and definitions[-1].func.__module__ == __name__:
+        from ..client.internals.green_threads import refuse_green_threads
+
+        refuse_green_threads("the fixture `kafka_topic`")
 
 
 @pytest.hookimpl(optionalhook=True)

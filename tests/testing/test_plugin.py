@@ -129,6 +129,75 @@ def test_the_ini_option_makes_both_fixtures_like_kafka(tmp_path):
     assert "1 passed" in run(tmp_path, tests, ini="kafka_like = kafka\nkafka_brokers = 1\nkafka_isolation = thread")
 
 
+OWN_FIXTURES = """
+    import os
+    import pytest
+    from confluent_kafka.admin import AdminClient
+    from barnabas import Admin, Cluster
+    from barnabas.testing import temporary_topic
+
+    def topics(servers):
+        return list(AdminClient({"bootstrap.servers": servers}).list_topics(timeout=60).topics)
+
+    @pytest.fixture(scope="module")
+    def own():
+        with Cluster(1, isolation="thread") as cluster:
+            yield cluster
+
+    class TestAddresses:
+        @pytest.fixture
+        def kafka(self, own): return own.kafka
+        def test_it(self, kafka_topic, kafka): assert topics(kafka) == [kafka_topic]
+        def test_without_naming_kafka(self, kafka_topic, own): assert topics(own.kafka) == [kafka_topic]
+
+    class TestCluster:
+        @pytest.fixture
+        def kafka(self, own): return own
+        def test_it(self, kafka, kafka_topic): assert topics(kafka.kafka) == [kafka_topic]
+
+    class TestSomethingElse:
+        @pytest.fixture
+        def kafka(self): return object()
+        def test_refused(self, kafka, kafka_topic): ...
+
+    def test_no_hidden_cluster_was_started():
+        assert len(os.listdir("tmp")) == 1
+
+    @pytest.mark.kafka_cluster(brokers=1)
+    class TestOneClusterWithTwoNames:
+        @pytest.fixture
+        def kafka(self, kafka_cluster): return kafka_cluster.kafka
+        def test_it(self, kafka, kafka_topic): assert topics(kafka) == [kafka_topic]
+
+    class TestBuiltOnOurs:
+        @pytest.fixture
+        def kafka(self, kafka, kafka_topic): return {"servers": kafka}
+        def test_it(self, kafka, kafka_topic): assert topics(kafka["servers"]) == [kafka_topic]
+        def test_the_other_order(self, kafka_topic, kafka): assert topics(kafka["servers"]) == [kafka_topic]
+
+    @pytest.mark.filterwarnings("ignore:.*fork")
+    def test_in_a_forked_process(request, kafka, own):
+        own.create_topic("parent")
+        if os.fork() == 0:
+            try:
+                name = request.getfixturevalue("kafka_topic")
+                with Admin(kafka) as admin, temporary_topic(own):
+                    os._exit(admin.list_topics() != [name])
+            finally:
+                os._exit(2)
+        assert os.wait()[1] == 0
+"""
+
+
+@pytest.mark.long
+def test_the_topic_is_in_the_cluster_of_a_suites_own_fixture(tmp_path):
+    report = run(tmp_path, OWN_FIXTURES, ini="kafka_brokers = 1\nkafka_isolation = thread")
+    assert "8 passed, 1 error" in report, report
+    assert (
+        "in the cluster of the fixture `kafka`, whose value has the type object: let it return the addresses" in report
+    )
+
+
 def test_a_suite_without_the_fixtures_imports_only_the_plugin(tmp_path):
     tests = """
         import sys
