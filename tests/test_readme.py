@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 from typing import NamedTuple
 
@@ -33,9 +34,19 @@ BLOCKS = [Block(*found) for found in FENCED.findall(README)]
 
 def test_the_first_screen_installs_runs_and_tests() -> None:
     commands = [block.code for block in BLOCKS if block.installs]
-    install = "python3 -m venv .venv && .venv/bin/pip install -e '.[test]' && .venv/bin/"
-    assert commands == [f"{install}barnabas demo\n", f"{install}pytest\n"]
-    assert README.count("\n", 0, README.index(commands[-1])) < 30
+    install = "python3 -m venv .venv && .venv/bin/pip install -e"
+    demo, tests, in_a_project = commands
+    assert (demo, tests) == (f"{install} . && .venv/bin/barnabas demo\n", f"{install} '.[test]' && .venv/bin/pytest\n")
+    assert README.count("\n", 0, README.index(in_a_project)) < 30
+
+
+def test_the_lines_for_a_project_are_those_of_the_page_and_name_our_python() -> None:
+    lines = [
+        line.partition("  #")[0].strip() for line in [block for block in BLOCKS if block.installs][-1].code.splitlines()
+    ]
+    assert set(lines) <= set((ROOT / "docs" / "testing.md").read_text("utf-8").splitlines())
+    least = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["requires-python"].removeprefix(">=")
+    assert [f"; python_version >= '{least}'" in line for line in lines] == [True, True, False]
 
 
 def test_every_other_block_runs_in_order_in_a_fresh_directory(tmp_path: Path) -> None:
