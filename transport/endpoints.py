@@ -6,6 +6,8 @@ import errno
 import socket
 import sys
 
+EVERY_INTERFACE = "*"  # in place of a host
+
 BINDS_BESIDE_WILDCARD = sys.platform != "linux"
 """Whether SO_REUSEADDR lets 127.0.0.1:9092 be bound beside another program's *:9092, as on macOS."""
 

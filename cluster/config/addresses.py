@@ -6,7 +6,7 @@ import socket
 from random import SystemRandom
 from typing import NamedTuple
 
-from ...transport.endpoints import is_bound
+from ...transport.endpoints import EVERY_INTERFACE, is_bound
 
 EXPECTED = '"HOST:PORT" or "tcp://HOST:PORT" with a port from 0 to 65535'
 
@@ -44,7 +44,7 @@ class Endpoint(NamedTuple):
     def is_wildcard(self) -> bool:
         """Whether the address means every interface. A node can listen there, but no client can connect to it."""
         address = self._ip()
-        return self.host == "*" if address is None else address.is_unspecified
+        return self.host == EVERY_INTERFACE if address is None else address.is_unspecified
 
     @property
     def place(self) -> tuple[str, int]:

@@ -129,10 +129,12 @@ def soon(true: Callable[[], bool], seconds: float = 15.0) -> bool:
 
 
 @contextmanager
-def opened(broker: StandIn | None = None, ends: Ending = Ending.CLOSED, **limits: int) -> Iterator[Opened]:
+def opened(
+    broker: StandIn | None = None, ends: Ending = Ending.CLOSED, host: str = "127.0.0.1", **limits: int
+) -> Iterator[Opened]:
     broker = broker or StandIn()
     log: list[str] = []
-    listener = SocketListener("127.0.0.1:0", MetadataView(broker, 1, "cluster", LISTENER), Limits(**limits), log.append)
+    listener = SocketListener(f"{host}:0", MetadataView(broker, 1, "cluster", LISTENER), Limits(**limits), log.append)
     with start(broker, listener=listener, ends=ends, log=log.append) as running:
         place = Opened(listener, running, log)
         place.turn()  # it opens the port

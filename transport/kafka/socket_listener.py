@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import cast
 
-from ..endpoints import BINDS_BESIDE_WILDCARD
+from ..endpoints import BINDS_BESIDE_WILDCARD, EVERY_INTERFACE
 from ..errors import PortTaken, TransportError
 from .connection import Connection
 from .limits import WRITE_AHEAD, Limits
@@ -28,9 +28,14 @@ PENDING = 1_024
 same time after another broker has failed.
 """
 
+_IPV4_IN_IPV6 = "::ffff:"  # a socket for both families puts this before the address of an IPv4 client
+
 
 class SocketListener(KafkaListener):
-    """A listener at a port. `address` is "HOST:PORT". After `bind` it has the real port."""
+    """A listener at a port. `address` is "HOST:PORT". After `bind` it has the real port.
+
+    The host `*` means all interfaces, with IPv4 and IPv6, or only with IPv4 if the system has no IPv6.
+    """
 
     def __init__(
         self,
@@ -53,7 +58,7 @@ class SocketListener(KafkaListener):
         self.start(loop, ready)
         host, _, port = self.address.rpartition(":")
         try:
-            self._socket = _reserve(host.strip("[]*"), int(port))
+            self._socket = _reserve(host.strip("[]"), int(port))
         except OSError as error:
             raise self._explained(error) from None
         self.address = f"{host}:{self._socket.getsockname()[1]}"
@@ -106,7 +111,7 @@ def _reserve(host: str, port: int) -> socket.socket:
     Without SO_REUSEADDR no other program can bind the port meanwhile. But connections of an earlier start block such a
     bind for a minute, so the second try has the option.
     """
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    family = socket.AF_INET6 if ":" in host or (host == EVERY_INTERFACE and _has_dual_stack()) else socket.AF_INET
     try:
         return _bound(family, host, port, reuse=False)
     except OSError as error:
@@ -117,13 +122,22 @@ def _reserve(host: str, port: int) -> socket.socket:
     return _bound(family, host, port, reuse=True)
 
 
+def _has_dual_stack() -> bool:
+    """Whether one socket can serve both address families."""
+    try:
+        _bound(socket.AF_INET6, EVERY_INTERFACE, 0, reuse=False).close()
+    except OSError:
+        return False
+    return True
+
+
 def _bound(family: socket.AddressFamily, host: str, port: int, *, reuse: bool) -> socket.socket:
     with ExitStack() as failure:
         bound = failure.enter_context(socket.socket(family))
         bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuse)
         if family == socket.AF_INET6:
-            bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        bound.bind((host, port))
+            bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, host != EVERY_INTERFACE)
+        bound.bind(("" if host == EVERY_INTERFACE else host, port))
         failure.pop_all()
     return bound
 
@@ -147,7 +161,7 @@ class _SocketProtocol(asyncio.BufferedProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         stream = cast(asyncio.Transport, transport)
         stream.set_write_buffer_limits(high=WRITE_AHEAD)
-        peer = ()
+        host, port = "", 0
         # macOS refuses all this for a connection that was reset before `accept`. The first read then ends it.
         with suppress(OSError):
             accepted = stream.get_extra_info("socket")
@@ -156,9 +170,9 @@ class _SocketProtocol(asyncio.BufferedProtocol):
             # asyncio sets this only for sockets that were created with TCP's protocol number, and these were not.
             # Without it the second of two replies waits up to 40 ms, until the client has acknowledged the first.
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            peer = stream.get_extra_info("peername") or ()
+            host, port, *_ = stream.get_extra_info("peername") or (host, port)
         self._clients.add(self._ended)
-        self._connection = self._listener.accept(stream, *peer[:2])
+        self._connection = self._listener.accept(stream, host.removeprefix(_IPV4_IN_IPV6), port)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._clients.discard(self._ended)

@@ -8,6 +8,7 @@ import pytest
 from barnabas.transport.kafka import dispatcher, socket_listener
 from barnabas.transport.kafka.connection import Connection
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
+from support.kafka_client import KafkaClient
 from support.kafka_stand_in import StandIn, fetch_request, opened
 
 pytestmark = pytest.mark.usefixtures("loop")
@@ -44,6 +45,30 @@ def test_a_port_is_taken_if_the_system_would_bind_it_beside_a_wildcard(monkeypat
     monkeypatch.setattr(socket_listener, "BINDS_BESIDE_WILDCARD", True)
     with pytest.raises(OSError, match="in use"):
         socket_listener._reserve("127.0.0.1", 9092)
+
+
+def test_all_interfaces_mean_both_address_families():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this system has no IPv6")
+    with opened(host="*") as place:
+        port = place.listener.address.removeprefix("*:")
+        with KafkaClient(f"127.0.0.1:{port}") as four, KafkaClient(f"[::1]:{port}") as six:
+            assert four.ask(ApiVersionsRequest(), 0).api_keys and six.ask(ApiVersionsRequest(), 0).api_keys
+            assert {one.session.host for one in place.listener.connections.by_route.values()} == {"127.0.0.1", "::1"}
+
+
+def test_all_interfaces_mean_ipv4_on_a_system_without_ipv6(monkeypatch):
+    class OnlyIPv4(socket.socket):
+        def __init__(self, family=socket.AF_INET, *more, **options):
+            if family == socket.AF_INET6:
+                raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
+            super().__init__(family, *more, **options)
+
+    monkeypatch.setattr(socket, "socket", OnlyIPv4)
+    with opened(host="*") as place, KafkaClient(place.listener.address.replace("*", "127.0.0.1")) as client:
+        assert client.ask(ApiVersionsRequest(), 0).api_keys
 
 
 def test_a_socket_that_refuses_its_options_does_not_end_the_node(monkeypatch):
