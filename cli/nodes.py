@@ -64,19 +64,6 @@ def register(commands: Commands) -> None:
     node.add_argument("--cluster-id", metavar="ID", help="with --format: the same id for all nodes; `new` creates one")
     node.set_defaults(run=run_node)
 
-    container = commands.add_parser(
-        "container",
-        help="run one broker that KAFKA_ variables configure, as the image apache/kafka does",
-        examples="""
-            barnabas container --data /var/lib/barnabas
-        """,
-        notes="It reads KAFKA_LISTENERS, KAFKA_ADVERTISED_LISTENERS and broker configs such as KAFKA_NUM_PARTITIONS,\n"
-        "and names the variables that it ignores. By default it listens at port 9092 of all interfaces,\n"
-        "without authentication.",
-    )
-    add_data(container)
-    container.set_defaults(run=run_container)
-
 
 def named_signal(text: str) -> signal.Signals:
     """Parse the name of a signal: KILL, kill or SIGKILL."""
@@ -158,23 +145,11 @@ def run_node(arguments: argparse.Namespace) -> int:
         place = formatted.config.data_of(formatted.config.node(node_id))
         print(f"node {node_id} of cluster {formatted.cluster_id} has its data in {place}")
         return 0
-    return _run_in_foreground(formatted_node(config, node_id), node_id)
+    return run_in_foreground(formatted_node(config, node_id), node_id)
 
 
-def run_container(arguments: argparse.Namespace) -> int:
-    from ..cluster.launch.kafka_environment import ignored_variables, prepare_broker
-    from .common.output import say
-
-    if ignored := ignored_variables(os.environ):
-        say(f"these variables are ignored: {', '.join(ignored)}")
-    formatted = prepare_broker(os.environ, str(data_of(arguments)))
-    [node] = formatted.config.nodes
-    for listener in formatted.listeners_of(node):
-        print(f"listener {listener.name} at {listener.address}, advertised as {listener.advertised}", flush=True)
-    return _run_in_foreground(formatted, node.id)
-
-
-def _run_in_foreground(formatted: "FormattedCluster", node_id: int) -> int:
+def run_in_foreground(formatted: "FormattedCluster", node_id: int) -> int:
+    """Run a node in this process, and return its exit code."""
     from ..cluster.directory.process_registry import forget_myself, record
     from ..cluster.launch.start_topics import creating_topics
     from ..cluster.node import process as node_process

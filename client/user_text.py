@@ -47,6 +47,13 @@ def read_user_file(path: str | os.PathLike[str]) -> str:
         raise NotText(f"line {number} is not text in UTF-8, UTF-16 or Windows-1252") from None
 
 
+def read_properties(path: str | os.PathLike[str]) -> dict[str, str]:
+    """Read a file of Java properties, such as `server.properties`. Raises OSError or NotText."""
+    text = re.sub(r"(?m)^[ \t]*[#!].*", "", read_user_file(path))
+    lines = re.findall(r"(?m)^[ \t]*([^\s=:]+)[ \t]*[=:]?(.*)", re.sub(r"\\\n[ \t]*", "", text))
+    return {name: re.sub(r"\\([\\:= #!])", r"\1", value.strip()) for name, value in lines}
+
+
 def read_user_lines(
     pieces: Iterable[bytes], encoding: str | None = None, on_guess: Callable[[int], object] = lambda number: None
 ) -> Iterator[list[bytes]]:

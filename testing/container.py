@@ -1,16 +1,51 @@
-"""Replaces the class `KafkaContainer` of testcontainers. It runs one broker as a process, without a container."""
+"""Replaces the class `KafkaContainer` of testcontainers. It runs one broker as a process, without a container.
 
+It has every public method of that class. A method works, or has no effect because its purpose is met anyway, or raises
+NotPossible because ignoring the call would mislead.
+"""
+
+import os
+import re
 import warnings
 from collections.abc import Mapping
-from typing import Self
+from os import PathLike
+from pathlib import Path
+from typing import NoReturn, Self
+
+from msgspec.structs import replace
 
 from ..client.internals.signatures import checked
+from ..client.user_text import read_user_file
 from ..cluster.cluster import Cluster
+from ..cluster.config.addresses import Endpoint
 from ..cluster.config.link_ports import LOOPBACK
-from ..cluster.config.loading import local
-from ..cluster.config.overrides import VARIABLES, with_kafka_ports, with_variables
-from ..cluster.directory.layout import ClusterRefused
+from ..cluster.config.settings import KAFKA_PORT, ClusterConfig
+from ..cluster.directory.layout import LOG_FILE, ClusterRefused
+from ..cluster.launch.backends import NotPossible
+from ..cluster.launch.container_data import name_cluster
+from ..cluster.launch.kafka_environment import read_service
 from ..transport.endpoints import host_and_port
+
+_NO_DOCKER = "the broker is a process on this machine, and there is no Docker"
+_NO_FILES = "the broker has no file system of its own: set configs with `with_env`, keep data with Cluster(data=...)"
+_NO_NETWORK = f"the broker listens on {LOOPBACK}, where containers do not reach it: run the image of Barnabas for them"
+_MISLEADING_OPTIONS = ("network", "transferables", "volumes")  # of the constructor
+
+_ASSIGNMENT = re.compile(
+    r"""^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|(.*?))(?:[ \t]+#.*)?[ \t]*$""",
+    re.MULTILINE,
+)
+
+
+class _NamedCluster(Cluster):
+    """A temporary cluster with a chosen id."""
+
+    cluster_id: str | None = None  # None: any
+
+    def _configured(self, directory: Path) -> ClusterConfig:
+        config = super()._configured(directory)
+        name_cluster(config, self.cluster_id)
+        return config
 
 
 @checked()
@@ -32,40 +67,80 @@ class KafkaContainer:
             raise ValueError(f"security_protocol is {security_protocol!r}, but Barnabas supports only 'PLAINTEXT'")
         self.image = image
         self.port = port
+        self.listener_name = listener_name
+        self.security_protocol = security_protocol
         self.env = dict(env or {})
+        self._ignored = [name for name in _MISLEADING_OPTIONS if kwargs.get(name)]
         self._host_port = 0  # 0: a free port
         self._cluster: Cluster | None = None  # None: not running
+        self._stopped = False
 
-    def with_kraft(self) -> Self:
-        """Change nothing: the broker never needs ZooKeeper."""
-        return self
+    # --- Before the start ---
 
     def with_env(self, key: str, value: object) -> Self:
-        """Set a broker config by its variable, such as KAFKA_NUM_PARTITIONS. `start` warns about ignored ones."""
+        """Set a variable of the image, such as KAFKA_NUM_PARTITIONS. `start` reads them like `barnabas container`."""
         self.env[key] = value
         return self
+
+    def with_envs(self, **variables: object) -> Self:
+        """Set several variables."""
+        self.env.update(variables)
+        return self
+
+    def with_env_file(self, env_file: str | PathLike[str]) -> Self:
+        """Set the variables of a file with lines NAME=VALUE. Values may have quotes, ${NAME} and ${NAME:-DEFAULT}."""
+        known = dict(os.environ)
+        for name, double, single, plain in _ASSIGNMENT.findall(read_user_file(env_file)):
+            text = re.sub(r'\\(["\\])', r"\1", double) or single or plain
+            value = re.sub(r"\$\{(\w+)(?::-([^}]*))?\}", lambda found: known.get(found[1], found[2] or ""), text)
+            self.env[name] = known[name] = value
+        return self
+
+    def with_cluster_id(self, cluster_id: str) -> Self:
+        """Choose the id that the cluster tells its clients."""
+        return self.with_env("CLUSTER_ID", cluster_id)
 
     def with_bind_ports(self, container: int | str, host: int | str | None = None) -> Self:
         """Let the broker listen at the port `host` (None: at a free port). `container` must be `self.port`."""
         self._check_exposed(container)
-        self._host_port = int(host or 0)
+        port = str(host or 0).removesuffix("/tcp")
+        if not (re.fullmatch("[0-9]{1,5}", port) and int(port) < 65536):
+            raise ValueError(f"host is {host!r}, expected a port from 1 to 65535")
+        self._host_port = int(port)
         return self
+
+    # --- Start and stop ---
 
     def start(self, timeout: float = 30) -> Self:
         """Start the broker, and return when it serves. It waits as long as the start makes progress."""
         if self._cluster is not None:
             return self
-        if ignored := sorted(name for name in self.env if name.startswith("KAFKA_") and name not in VARIABLES):
+        service = read_service(self._variables())
+        if ignored := [*service.ignored, *self._ignored]:
             warnings.warn(f"Barnabas ignores {', '.join(ignored)}", RuntimeWarning, stacklevel=2)
-        config = with_variables(local(1), self.env)
-        self._cluster = Cluster(config=with_kafka_ports(config, self._host_port) if self._host_port else config).start()
+        node = replace(service.config.nodes[0], kafka=Endpoint(LOOPBACK, self._host_port).plain)
+        cluster = _NamedCluster(config=replace(service.config, nodes=(node,)))
+        cluster.cluster_id = service.cluster_id
+        self._cluster = cluster.start()
         return self
+
+    def _variables(self) -> dict[str, str]:
+        """Return the environment. By default it has the listeners of testcontainers, to which a protocol map refers."""
+        given = {name: str(value) for name, value in self.env.items() if value is not None}
+        if "KAFKA_ADVERTISED_LISTENERS" in given or "KAFKA_CFG_ADVERTISED_LISTENERS" in given:
+            return given
+        names = dict.fromkeys((self.listener_name.upper(), "BROKER"))
+        return {
+            "KAFKA_LISTENERS": ",".join(f"{name}://:{KAFKA_PORT}" for name in names),
+            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": ",".join(f"{name}:PLAINTEXT" for name in names),
+            **given,
+        }
 
     def stop(self, force: bool = True, delete_volume: bool = True) -> None:
         """Stop the broker and delete its data. A second call does nothing."""
         if self._cluster is not None:
             self._cluster.stop()
-            self._cluster = None
+            self._cluster, self._stopped = None, True
 
     def __enter__(self) -> Self:
         return self.start()
@@ -73,11 +148,18 @@ class KafkaContainer:
     def __exit__(self, *_: object) -> None:
         self.stop()
 
+    # --- After the start ---
+
+    @property
+    def status(self) -> str:
+        """One of "not_started", "running" and "exited"."""
+        if self._cluster is None:
+            return "exited" if self._stopped else "not_started"
+        return "running" if self._cluster.alive() else "exited"
+
     def get_bootstrap_server(self) -> str:
         """Return "HOST:PORT" for Kafka clients."""
-        if self._cluster is None:
-            raise ClusterRefused("this broker is not running: start it, or use it in a `with` statement.")
-        return self._cluster.kafka
+        return self._running().kafka
 
     def get_container_host_ip(self) -> str:
         """Return the host at which the broker listens."""
@@ -88,6 +170,100 @@ class KafkaContainer:
         self._check_exposed(port)
         return host_and_port(self.get_bootstrap_server())[1]
 
+    def get_logs(self) -> tuple[bytes, bytes]:
+        """Return the log of the node as standard output, and an empty standard error."""
+        config = self._running().formatted.config
+        return (config.data_of(config.nodes[0]) / LOG_FILE).read_bytes(), b""
+
+    def _running(self) -> Cluster:
+        if self._cluster is None:
+            raise ClusterRefused("this broker is not running: start it, or use it in a `with` statement.")
+        return self._cluster
+
     def _check_exposed(self, port: int | str) -> None:
         if str(port).removesuffix("/tcp") != str(self.port):
             raise ValueError(f"port {port!r} is not exposed, expected {self.port}")
+
+    # --- Without an effect ---
+
+    def with_kraft(self) -> Self:
+        return self
+
+    def with_name(self, name: str) -> Self:
+        return self
+
+    def with_command(self, command: object) -> Self:
+        return self
+
+    def with_exposed_ports(self, *ports: int | str) -> Self:
+        return self
+
+    def with_network_aliases(self, *aliases: str) -> Self:
+        return self
+
+    def with_tmpfs_mount(self, container_path: str, size: str | None = None) -> Self:
+        return self
+
+    def with_kwargs(self, **kwargs: object) -> Self:
+        return self
+
+    def maybe_emulate_amd64(self) -> Self:
+        return self
+
+    def waiting_for(self, strategy: object) -> Self:
+        return self
+
+    def configure(self) -> None:
+        pass
+
+    def tc_start(self) -> None:
+        pass
+
+    def reload(self) -> None:
+        pass
+
+    def get_container_info(self) -> None:
+        pass
+
+    # --- Impossible ---
+
+    def with_network(self, network: object) -> NoReturn:
+        _refuse("with_network", _NO_NETWORK)
+
+    def with_volume_mapping(self, host: object, container: object, mode: object = "ro") -> NoReturn:
+        _refuse("with_volume_mapping", _NO_FILES)
+
+    def with_copy_into_container(
+        self, transferable: object, destination_in_container: object, mode: object = None
+    ) -> NoReturn:
+        _refuse("with_copy_into_container", _NO_FILES)
+
+    def copy_into_container(
+        self, transferable: object, destination_in_container: object, mode: object = None
+    ) -> NoReturn:
+        _refuse("copy_into_container", _NO_FILES)
+
+    def copy_from_container(self, source_in_container: object, destination_on_host: object) -> NoReturn:
+        _refuse("copy_from_container", _NO_FILES)
+
+    def create_file(self, content: object, path: object) -> NoReturn:
+        _refuse("create_file", _NO_FILES)
+
+    def exec(self, command: object) -> NoReturn:
+        _refuse("exec", "there is no container to run it in: use an admin client, or KAFKA_CREATE_TOPICS for topics")
+
+    def wait(self) -> NoReturn:
+        _refuse("wait", "the broker runs until `stop` is called")
+
+    def get_container_id(self) -> NoReturn:
+        _refuse("get_container_id", _NO_DOCKER)
+
+    def get_docker_client(self) -> NoReturn:
+        _refuse("get_docker_client", _NO_DOCKER)
+
+    def get_wrapped_container(self) -> NoReturn:
+        _refuse("get_wrapped_container", f"{_NO_DOCKER}: `start` has waited for it, and Cluster can kill or pause it")
+
+
+def _refuse(method: str, reason: str) -> NoReturn:
+    raise NotPossible(f"`{method}` is not possible, since {reason}.")

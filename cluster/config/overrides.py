@@ -1,4 +1,4 @@
-"""Changes a configuration without a cluster file: for options of commands, fixtures and environment variables.
+"""Changes a configuration without a cluster file: for options of commands, fixtures and containers.
 
 Each function returns a configuration that is checked like a file, or raises ConfigError.
 """
@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 
 from msgspec.structs import asdict, replace
 
-from ...actors.metadata.broker_config_table import TABLE
 from .addresses import Endpoint
 from .broker_configs import applied
 from .loading import configs_as_text
@@ -19,20 +18,10 @@ from .toml_files import ConfigError, convert_table
 Topics = Mapping[str, int | Mapping[str, object]] | Sequence[str]
 """Names with their partitions or with a table of [[topic]], or texts of the form NAME[:PARTITIONS[:REPLICAS]]."""
 
-VARIABLES = {f"KAFKA_{name.upper().replace('.', '_')}": name for name, row in TABLE.items() if not row.node}
-"""Maps the environment variables of Kafka's container images to the names of broker configs."""
-
 
 def with_broker_configs(config: ClusterConfig, configs: Mapping[str, object]) -> ClusterConfig:
     """Set broker configs by Kafka's names. Values may be text, as in `server.properties`."""
     return _checked(applied(config, configs))
-
-
-def with_variables(config: ClusterConfig, environment: Mapping[str, object]) -> ClusterConfig:
-    """Set the broker configs that have a variable in this environment, such as KAFKA_NUM_PARTITIONS."""
-    return with_broker_configs(
-        config, {VARIABLES[name]: environment[name] for name in environment if name in VARIABLES}
-    )
 
 
 def with_topics(config: ClusterConfig, topics: Topics) -> ClusterConfig:

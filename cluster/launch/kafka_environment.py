@@ -1,108 +1,123 @@
-"""Reads the configuration of a single broker from the `KAFKA_` variables of Kafka's container images.
+"""Reads a single broker from the environment of a container that was written for one of Kafka's images.
 
-Variables that only tune Kafka are ignored. Variables are refused if ignoring them would mislead: a listener that should
-be encrypted would be open, and the nodes of a cluster would each become a cluster of their own.
+`barnabas container` and `KafkaContainer` both use `read_service`. It refuses a service that is one of several brokers,
+because each of them would become a cluster of its own.
 """
 
-import socket
+import re
 from collections.abc import Mapping
-from pathlib import Path
+from typing import NamedTuple
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
-from ..config.addresses import Endpoint, parse_address
+from ...actors.metadata.broker_config_table import Verdict, row_of
+from ...client.arguments import MAX_INT32
 from ..config.loading import ConfigError, local
-from ..config.overrides import VARIABLES, with_variables
-from ..config.settings import KAFKA_PORT, NodeConfig
-from ..directory.layout import FormattedCluster, Listener, read_formatted
-from .supervisor import prepare
+from ..config.overrides import with_broker_configs, with_topics
+from ..config.settings import ClusterConfig, NodeConfig
+from ..directory.layout import Listener
+from .kafka_listeners import read_listeners
+from .kafka_variables import CLUSTER_IDS, CREATE_TOPICS, SEPARATOR, Setting, items, read_settings, whole
 
-LISTENERS = "KAFKA_LISTENERS"
-ADVERTISED = "KAFKA_ADVERTISED_LISTENERS"
-CONTROLLER_NAMES = "KAFKA_CONTROLLER_LISTENER_NAMES"
-PROTOCOLS = "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"
-VOTERS = ("KAFKA_CONTROLLER_QUORUM_VOTERS", "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS")
-ROLES = "KAFKA_PROCESS_ROLES"
-ALL_INTERFACES = "0.0.0.0"
-SECURED = {"SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+FIRST_IDS = (0, 1, 1001)
+"""The ids that an only broker has. With ZooKeeper nothing else tells whether there are more. Kafka generates 1001."""
+
+_SEVERAL = "describes a cluster of several nodes, but variables configure only a single one"
 
 
-class _ContainerCluster(FormattedCluster, frozen=True):
-    """A cluster whose broker has the listeners of the environment. They are not stored: each start reads them."""
+class Service(NamedTuple):
+    """The broker that an environment describes."""
 
-    listeners: tuple[Listener, ...] = ()
-
-    def listeners_of(self, node: NodeConfig) -> tuple[Listener, ...]:
-        return self.listeners
-
-
-def prepare_broker(environment: Mapping[str, str], data: str) -> FormattedCluster:
-    """Format a cluster of one node in the directory `data`. Raises ConfigError or ClusterRefused."""
-    environment = {name: value for name, value in environment.items() if value.strip()}  # compose sets unset ones empty
-    _refuse_several_nodes(environment)
-    listeners = read_listeners(environment)
-    config = with_variables(local(1, data=data), environment)
-    if (stored := read_formatted(Path(data))) is not None:
-        config = config.with_level(stored.config.cluster.level)
-    node = replace(config.nodes[0], kafka=listeners[0].address, advertised=listeners[0].advertised)
-    return _ContainerCluster(**asdict(prepare(replace(config, nodes=(node,)))), listeners=listeners)
+    config: ClusterConfig  # of one node, on free loopback ports
+    listeners: tuple[Listener, ...]
+    log_dir: str | None  # None: the environment names no data directory
+    cluster_id: str | None  # None: any
+    zookeeper: bool  # whether the environment names a ZooKeeper
+    harmless: list[str]  # variables of broker configs without an effect
+    ignored: list[str]  # variables that are not broker configs
 
 
-def ignored_variables(environment: Mapping[str, str]) -> list[str]:
-    """Return the names of the `KAFKA_` variables that change nothing, sorted."""
-    used = {LISTENERS, ADVERTISED, CONTROLLER_NAMES, PROTOCOLS, *VARIABLES}
-    return sorted(name for name in environment if name.startswith("KAFKA_") and name not in used)
+def read_service(environment: Mapping[str, str], properties: Mapping[str, Setting] | None = None) -> Service:
+    """Read the variables, and the `properties` of a mounted file. Raises ConfigError."""
+    settings, ignored = read_settings(environment, properties or {})
+    listeners = read_listeners(settings)
+    rack = settings.get("broker.rack")
+    node = NodeConfig(id=_node_id(settings), rack=None if rack is None else rack.value)
+    _refuse_several_nodes(settings, node.id)
+    rows = {name: row for name in settings if (row := row_of(name)) is not None and not row.node}
+    config = with_broker_configs(replace(local(1), nodes=(node,)), {name: settings[name].value for name in rows})
+    return Service(
+        _with_listed_topics(config, environment),
+        listeners,
+        _log_dir(settings),
+        _cluster_id(environment),
+        "zookeeper.connect" in settings,
+        sorted(settings[name].source for name, row in rows.items() if row.verdict is Verdict.HARMLESS),
+        ignored,
+    )
 
 
-def read_listeners(environment: Mapping[str, str]) -> tuple[Listener, ...]:
-    """Return the listeners for clients, at least one. Raises ConfigError."""
-    bound, advertised = _endpoints(environment, LISTENERS), _endpoints(environment, ADVERTISED)
-    if not bound:
-        advertised = advertised or {"PLAINTEXT": Endpoint("localhost", KAFKA_PORT)}
-        bound = {name: Endpoint(ALL_INTERFACES, endpoint.port) for name, endpoint in advertised.items()}
-    if unknown := advertised.keys() - bound.keys():
-        raise ConfigError(f"{ADVERTISED} has the listener {min(unknown)}, expected only names from {LISTENERS}.")
-    controllers = _items(environment.get(CONTROLLER_NAMES, "CONTROLLER").upper())
-    pairs = (item.partition(":") for item in _items(environment.get(PROTOCOLS, "").upper()))
-    protocols = {name.strip(): protocol.strip() for name, _, protocol in pairs}
-    listeners = []
-    for name, endpoint in bound.items():
-        if name in controllers:
-            continue
-        protocol = protocols.get(name, name if name in SECURED else "PLAINTEXT")
-        if protocol != "PLAINTEXT":
-            raise ConfigError(f"the listener {name} uses {protocol}, but Barnabas supports only PLAINTEXT.")
-        told = advertised.get(name, endpoint)
-        host = socket.gethostname() if told.is_wildcard else told.host
-        listeners.append(Listener(name, endpoint.plain, f"{host}:{told.port}"))
-    if not listeners:
-        raise ConfigError(f"{LISTENERS} has only listeners for controllers, expected one for clients.")
-    return tuple(listeners)
+def _node_id(settings: Mapping[str, Setting]) -> int:
+    """Without an id, or with -1, Kafka would choose one."""
+    given = [whole(settings[name], -1, MAX_INT32) for name in ("node.id", "broker.id") if name in settings]
+    voters = items(settings.get("controller.quorum.voters"))
+    given += [int(found[1]) for voter in voters if (found := re.match(r"([0-9]{1,9})@", voter))]
+    return next((number for number in given if number >= 0), 1)
 
 
-def _endpoints(environment: Mapping[str, str], variable: str) -> dict[str, Endpoint]:
-    found: dict[str, Endpoint] = {}
-    for item in _items(environment.get(variable, "")):
-        name, _, address = item.partition("://")
-        endpoint = parse_address(ALL_INTERFACES + address if address.startswith(":") else address)
-        if not (name and name.isascii()) or endpoint is None or endpoint.port == 0:
-            raise ConfigError(f"{variable} has {item!r}, expected NAME://HOST:PORT with a port from 1 to 65535.")
-        if name.upper() in found:
-            raise ConfigError(f"{variable} has the listener {name} twice, expected each name once.")
-        found[name.upper()] = endpoint
-    return found
-
-
-def _refuse_several_nodes(environment: Mapping[str, str]) -> None:
-    several = [name for name in VOTERS if len(_items(environment.get(name, ""))) > 1]
-    if len(_items(environment.get(ROLES, ""))) == 1:
-        several.append(ROLES)
-    if several:
+def _refuse_several_nodes(settings: Mapping[str, Setting], node: int) -> None:
+    voters, roles = items(settings.get("controller.quorum.voters")), items(settings.get("process.roles"))
+    signs = {
+        "controller.quorum.voters": any(not voter.startswith(f"{node}@") for voter in voters),
+        "controller.quorum.bootstrap.servers": len(items(settings.get("controller.quorum.bootstrap.servers"))) > 1,
+        "process.roles": bool(roles) and {role.lower() for role in roles} != {"broker", "controller"},
+    }
+    if sources := [settings[name].source for name, found in signs.items() if found]:
         raise ConfigError(
-            f"{several[0]} describes a cluster of several nodes, but variables configure only a single one: run each "
+            f"{sources[0]} {_SEVERAL}: keep one service that is broker, controller and the only voter, or run each "
             "node with `barnabas node` and a cluster file."
         )
+    zookeeper, replicas = settings.get("zookeeper.connect"), settings.get("offsets.topic.replication.factor")
+    if zookeeper is not None and (
+        node not in FIRST_IDS or (replicas is not None and whole(replicas, 1, MAX_INT32) > 1)
+    ):
+        sign = "several replicas of the offsets" if node in FIRST_IDS else f"the id {node}"
+        raise ConfigError(f"{zookeeper.source} with {sign} {_SEVERAL}: keep one service, without {zookeeper.source}.")
 
 
-def _items(text: str) -> list[str]:
-    return [item.strip() for item in text.split(",") if item.strip()]
+def _log_dir(settings: Mapping[str, Setting]) -> str | None:
+    logs, metadata = settings.get("log.dirs") or settings.get("log.dir"), settings.get("metadata.log.dir")
+    directories = list(dict.fromkeys(path.rstrip("/") or "/" for path in (*items(logs), *items(metadata))))
+    if len(directories) > 1:
+        sources = " with ".join(setting.source for setting in (logs, metadata) if setting is not None)
+        raise ConfigError(f"{sources} names {len(directories)} directories, but a node has all its data in one.")
+    return next(iter(directories), None)
+
+
+def _cluster_id(environment: Mapping[str, str]) -> str | None:
+    for variable in CLUSTER_IDS:
+        if value := environment.get(variable, "").strip():
+            if not re.fullmatch(r"[!-~]{1,64}", value):
+                raise ConfigError(f"{variable} is {value!r}, expected up to 64 ASCII characters without blanks.")
+            return value
+    return None
+
+
+def _with_listed_topics(config: ClusterConfig, environment: Mapping[str, str]) -> ClusterConfig:
+    """Add the topics of Wurstmeister's variable. Each character of its separator separates, as in a shell."""
+    topics: dict[str, dict[str, object]] = {}
+    separators = re.escape(environment.get(SEPARATOR) or ",")
+    for item in filter(None, map(str.strip, re.split(f"[{separators}]", environment.get(CREATE_TOPICS, "")))):
+        head, *options = re.split(r"\s+--config[=\s]+", item)
+        found = re.fullmatch(r"([^:]+)(?::([0-9]{1,9})(?::([0-9]{1,9})(?::([^:]*))?)?)?", head)
+        if found is None:
+            raise ConfigError(f"{CREATE_TOPICS} has {item!r}, expected NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY].")
+        name, partitions, replicas, policy = found.groups()
+        configs = {"cleanup.policy": policy} if policy else {}
+        configs |= {key: value for key, _, value in (option.partition("=") for option in options)}
+        numbers = {key: int(text) for key, text in (("partitions", partitions), ("replication", replicas)) if text}
+        topics.setdefault(name, {**numbers, "configs": configs})
+    try:
+        return with_topics(config, topics)
+    except ConfigError as error:
+        raise ConfigError(f"{CREATE_TOPICS} cannot be used: {error}") from None

@@ -1,0 +1,41 @@
+"""`container`: one broker that the variables of Kafka's container images configure."""
+
+import argparse
+import os
+
+from .common.arguments import Commands, add_data, data_of
+from .common.output import say
+from .nodes import run_in_foreground
+
+
+def register(commands: Commands) -> None:
+    container = commands.add_parser(
+        "container",
+        help="run one broker that KAFKA_ variables configure, as Kafka's images do",
+        examples="""
+            barnabas container --data /var/lib/barnabas
+        """,
+        notes="It reads the variables of the images of Apache, Confluent, Bitnami and Wurstmeister, such as\n"
+        "KAFKA_LISTENERS or KAFKA_CFG_LOG_DIRS, and names those without an effect. By default it listens\n"
+        "at port 9092 of all interfaces, without authentication.",
+    )
+    add_data(container)
+    container.set_defaults(run=run_container)
+
+
+def run_container(arguments: argparse.Namespace) -> int:
+    from ..cluster.launch.container_data import mounted_properties, mounted_volume, prepare_broker
+    from ..cluster.launch.kafka_environment import read_service
+
+    service = read_service(os.environ, mounted_properties(os.environ))
+    if unused := sorted([*service.ignored, *service.harmless]):
+        say(f"these settings have no effect: {', '.join(unused)}")
+    if service.zookeeper:
+        say("this broker is a cluster of its own: it does not use ZooKeeper, and knows no other broker")
+    service = service._replace(log_dir=service.log_dir or mounted_volume(os.environ))
+    formatted = prepare_broker(service, data_of(arguments), say)
+    [node] = formatted.config.nodes
+    print(f"node {node.id} has its data in {formatted.config.data_of(node)}")
+    for listener in service.listeners:
+        print(f"listener {listener.name} at {listener.address}, advertised as {listener.advertised}", flush=True)
+    return run_in_foreground(formatted, node.id)

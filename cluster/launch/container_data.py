@@ -1,0 +1,151 @@
+"""Chooses and formats the directories of `barnabas container`.
+
+The runtime files are always in the cluster's data directory (`--data`), so that commands find the broker there. The
+node's data is where the replaced image would have it: in `log.dirs`, or else in a volume that is mounted at a usual
+place. Without either it is in DATA/node-ID.
+"""
+
+import os
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from msgspec.structs import asdict, replace
+
+from ...client.user_text import NotText, read_properties
+from ...storage.identity import IDENTITY, DirectoryIdentity
+from ..config.addresses import Endpoint, free_ports
+from ..config.link_ports import LOOPBACK
+from ..config.settings import ClusterConfig, NodeConfig
+from ..config.toml_files import ConfigError
+from ..directory.formatting import identity_in, make_identity, new_id
+from ..directory.layout import RUNTIME_FILE, ClusterRefused, FormattedCluster, Listener, read_formatted
+from ..directory.process_registry import living
+from .kafka_environment import Service
+from .kafka_variables import Setting
+from .supervisor import prepare
+
+IMAGE_ROOT = "BARNABAS_IMAGE_ROOT"
+"""The image sets this variable to `/`. Without it, the paths below belong to other programs, and are not looked at."""
+
+VOLUMES = {
+    "var/lib/kafka/data": "var/lib/kafka/data",  # Confluent and Apache
+    "var/lib/kafka": "var/lib/kafka/data",
+    "tmp/kraft-combined-logs": "tmp/kraft-combined-logs",  # Apache
+    "tmp/kafka-logs": "tmp/kafka-logs",
+    "bitnami/kafka/data": "bitnami/kafka/data",
+    "bitnami/kafka": "bitnami/kafka/data",
+    "bitnami": "bitnami/kafka/data",
+    "kafka": "kafka/kafka-logs",  # Wurstmeister
+}
+"""Maps each place where people mount a volume to the data directory in it."""
+
+PROPERTY_FILES = (
+    "mnt/shared/config/server.properties",  # Apache
+    "opt/bitnami/kafka/config/server.properties",
+    "bitnami/kafka/config/server.properties",
+)
+
+
+class _ContainerCluster(FormattedCluster, frozen=True):
+    """A cluster whose broker has the listeners of the environment. They are not stored: each start reads them."""
+
+    listeners: tuple[Listener, ...] = ()
+
+    def listeners_of(self, node: NodeConfig) -> tuple[Listener, ...]:
+        return self.listeners
+
+
+def mounted_properties(environment: Mapping[str, str]) -> dict[str, Setting]:
+    """Return the configs of a `server.properties` that is mounted into the image. Raises OSError or ConfigError."""
+    root = environment.get(IMAGE_ROOT)
+    settings: dict[str, Setting] = {}
+    for path in (Path(root, name) for name in PROPERTY_FILES if root and Path(root, name).is_file()):
+        try:
+            settings |= {name: Setting(f"{name} in {path}", value) for name, value in read_properties(path).items()}
+        except NotText as error:
+            raise ConfigError(f"{path}: {error}.") from None
+    return settings
+
+
+def mounted_volume(environment: Mapping[str, str]) -> str | None:
+    """Return the data directory in a volume that is mounted into the image, or None."""
+    root = environment.get(IMAGE_ROOT)
+    found = (str(Path(root, data)) for mount, data in VOLUMES.items() if root and os.path.ismount(Path(root, mount)))
+    return next(found, None)
+
+
+def prepare_broker(service: Service, data: Path, say: Callable[[str], None]) -> FormattedCluster:
+    """Format the cluster of one node. `say` gets a sentence for each variable that the stored data overrules. Raises
+    ClusterRefused.
+    """
+    stored = read_formatted(data)
+    config = service.config.with_data(str(data))
+    if stored is not None:
+        config = config.with_level(stored.config.cluster.level)
+    node = _placed(config, service.log_dir, stored, say)
+    directory = config.data_of(node)
+    _refuse_kafka_data(directory)
+    identity = identity_in(node, directory)
+    if identity is not None and identity.node_id != node.id and identity.voters == (identity.node_id,):
+        node = replace(node, id=identity.node_id, data=str(directory))
+    if node.id != config.nodes[0].id:
+        say(f"the node keeps the id {node.id} of its data in {directory}")
+    if identity is not None and service.cluster_id not in (None, identity.cluster_id):
+        say(f"the cluster keeps the id {identity.cluster_id} of its data in {directory}")
+    if stored is not None and _is_outdated(stored, node, identity):
+        (data / RUNTIME_FILE).unlink()
+        stored = None
+    config = replace(config, nodes=(node,))
+    if stored is None and identity is None:
+        name_cluster(config, service.cluster_id)
+    first = service.listeners[0]
+    formatted = _prepared(config, replace(node, kafka=first.address, advertised=first.advertised), service.listeners)
+    return _ContainerCluster(**asdict(formatted), listeners=service.listeners)
+
+
+def name_cluster(config: ClusterConfig, cluster_id: str | None) -> None:
+    """Give a new cluster of one node this id, before it is formatted."""
+    if cluster_id is not None:
+        [node] = config.nodes
+        make_identity(config.data_of(node), DirectoryIdentity(cluster_id, node.id, new_id(), (node.id,)))
+
+
+def _placed(
+    config: ClusterConfig, log_dir: str | None, stored: FormattedCluster | None, say: Callable[[str], None]
+) -> NodeConfig:
+    """Return the node with its data directory. Data in DATA/node-ID stays in use while `log_dir` has none."""
+    node = replace(config.nodes[0], data=None if log_dir is None else str(Path(log_dir).absolute()))
+    if stored is None or len(stored.config.nodes) > 1 or (config.data_of(node) / IDENTITY).exists():
+        return node
+    [before] = stored.config.nodes
+    directory = stored.config.data_of(before)
+    if before.data is not None or not (directory / IDENTITY).exists():
+        return node
+    if log_dir is not None:
+        say(f"the data stays in {directory}, where an earlier start has put it: move its files to {log_dir}")
+    return replace(node, id=before.id, data=None)
+
+
+def _refuse_kafka_data(directory: Path) -> None:
+    path = directory / IDENTITY
+    if path.is_file() and (text := path.read_bytes()).startswith(b"#") and b"crc=" not in text:
+        raise ClusterRefused(f"{directory} has the data of Apache Kafka, which Barnabas cannot use: use a new volume.")
+
+
+def _is_outdated(stored: FormattedCluster, node: NodeConfig, identity: DirectoryIdentity | None) -> bool:
+    """Whether the runtime file is of other data. Two volumes may be replaced one by one, and the node's data counts."""
+    if len(stored.config.nodes) > 1 or (node.data is None and stored.config.nodes[0].data is None):
+        return False
+    same = identity is not None and stored.directories.get(node.id) == identity.directory_id
+    return not same and not living(stored.directory)
+
+
+def _prepared(config: ClusterConfig, node: NodeConfig, listeners: tuple[Listener, ...]) -> FormattedCluster:
+    """Format the cluster. The configuration has only the first listener, so a free port may be that of another."""
+    formatted = prepare(replace(config, nodes=(node,)))
+    taken = [Endpoint(LOOPBACK, int(listener.address.rpartition(":")[2])) for listener in listeners]
+    [chosen] = formatted.config.nodes
+    if {chosen.endpoint, chosen.broadcast_endpoint}.isdisjoint(taken):
+        return formatted
+    address, broadcast, *_ = free_ports([node.endpoint, node.broadcast_endpoint, *taken])
+    return prepare(replace(config, nodes=(replace(node, address=str(address), broadcast=str(broadcast)),)))
