@@ -7,6 +7,7 @@ from types import TracebackType
 from typing import Any, Self
 
 from ..storage.disk.interface import Buffer
+from ..transport.endpoints import host_and_port
 from ..transport.kafka.api_keys import APIS, Api
 from ..transport.kafka.codec import Header, read_response, write_request
 from ..transport.kafka.wire import Schema
@@ -24,9 +25,8 @@ class Closed(Exception):
 class KafkaConnection:
     """A connection. `place` is "HOST:PORT", or several with commas, of which the first one is used."""
 
-    def __init__(self, place: str) -> None:
-        host, _, port = place.split(",", maxsplit=1)[0].rpartition(":")
-        self.socket = socket.create_connection((host, int(port)), timeout=LIMIT)
+    def __init__(self, place: str, timeout: float = LIMIT) -> None:
+        self.socket = socket.create_connection(host_and_port(place.split(",", maxsplit=1)[0]), timeout=timeout)
         self.correlation = 0
 
     def __enter__(self) -> Self:

@@ -1,5 +1,5 @@
-# A service that was written for apache/kafka. Only the image and the health check differ; the Containerfile in this
-# folder says how to build the image. Other services connect to kafka:19092, programs on the host to localhost:9092.
+# A service that was written for apache/kafka. Only the image differs; the Containerfile in this folder says how to
+# build it. Other services connect to kafka:19092, programs on the host to localhost:9092.
 
 services:
   kafka:
@@ -18,5 +18,5 @@ services:
       KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
       KAFKA_NUM_PARTITIONS: 3
     healthcheck:
-      test: ["CMD", "barnabas", "topic", "list", "--data", "/var/lib/barnabas"]
+      test: ["CMD", "/opt/kafka/bin/kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--list"]
       interval: 5s

@@ -1,28 +1,85 @@
 """`KafkaContainer` answers the calls that suites make to the class of testcontainers."""
 
+import inspect
+import re
+from pathlib import Path
+
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
+from barnabas.cluster.config.loading import ConfigError
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.testing import KafkaContainer
 from support.real_clusters import eventually
 
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "containers.md"
+
+
+def members(kind):
+    return {name: member for name, member in inspect.getmembers(kind) if name[0] != "_" and not name.isupper()}
+
+
+def parameters(method):
+    """Return the name, the kind and the need of a value for each parameter."""
+    return [(one.name, one.kind, one.default is one.empty) for one in inspect.signature(method).parameters.values()]
+
+
+def documented(verdict):
+    rows = re.findall(rf"^\| (`.*`) \| {verdict}", PAGE.read_text().partition("## KafkaContainer")[2], re.MULTILINE)
+    return re.findall(r"\w+", " ".join(rows))
+
+
+def test_the_methods_are_those_of_testcontainers():
+    theirs = pytest.importorskip("testcontainers.community.kafka").KafkaContainer
+    ours = members(KafkaContainer)
+    assert ours.keys() == members(theirs).keys()
+    for name, member in members(theirs).items():
+        assert type(ours[name]) is type(member)
+        assert isinstance(member, property) or parameters(ours[name]) == parameters(member), name
+    assert [one for one in parameters(KafkaContainer.__init__) if one[0] != "env"] == parameters(theirs.__init__)
+
+
+def test_each_method_does_what_the_page_says():
+    def call(name):
+        method = getattr(container, name)
+        return method(*("x" for _, kind, needed in parameters(method) if needed and kind.name[:3] != "VAR"))
+
+    container = KafkaContainer()
+    assert sorted(documented("")) == sorted(members(KafkaContainer))
+    for name in documented("have no effect"):
+        assert call(name) is (container if name.startswith(("with", "maybe", "waiting")) else None)
+    for name in documented("raise"):
+        with pytest.raises(NotImplementedError, match=f"^`{name}` is not possible, since "):
+            call(name)
+    assert vars(container) == vars(KafkaContainer())
+
 
 def test_a_broker_runs_from_start_to_stop_with_its_variables_and_its_port():
     [free] = free_ports([Endpoint("127.0.0.1", 0)])
-    container = KafkaContainer("confluentinc/cp-kafka:7.6.0", 29093, mem_limit="1g").with_kraft()
-    container.with_env("KAFKA_NUM_PARTITIONS", "3").with_env("KAFKA_HEAP_OPTS", "").with_bind_ports(29093, free.port)
-    with pytest.warns(RuntimeWarning, match="ignores KAFKA_HEAP_OPTS$"):
+    container = KafkaContainer("confluentinc/cp-kafka:7.6.0", 29093, mem_limit="1g", volumes=[("a", "b", "ro")])
+    container.with_env("KAFKA_CFG_NUM_PARTITIONS", 3).with_bind_ports(29093, free.port).with_cluster_id("chosen")
+    container.with_envs(KAFKA_BROKER_ID="0", KAFKA_CREATE_TOPICS="users:2:1", KAFKA_HEAP_OPTS="-Xmx1g")
+    assert container.status == "not_started"
+    with pytest.warns(RuntimeWarning, match="ignores KAFKA_HEAP_OPTS, volumes$"):
         container.start(timeout=60)
     with container:
         assert (container.get_container_host_ip(), container.get_exposed_port(29093)) == free
+        assert container.status == "running" and b"node 0 starts" in container.get_logs()[0]
         admin = AdminClient({"bootstrap.servers": container.get_bootstrap_server()})
+        found = admin.list_topics(timeout=60)
+        assert (found.cluster_id, list(found.brokers), len(found.topics["users"].partitions)) == ("chosen", [0], 2)
         admin.create_topics([NewTopic("orders")])["orders"].result(60)
         assert eventually(lambda: len(admin.list_topics("orders", 60).topics["orders"].partitions) == 3)
-    assert not is_taken(free)
+    assert not is_taken(free) and container.status == "exited"
     with pytest.raises(ClusterRefused, match="not running"):
         container.get_bootstrap_server()
+
+
+def test_variables_come_from_a_file(tmp_path):
+    (tmp_path / ".env").write_text('# X=1\nexport A=a b # note\r\nB="${A} \\"#"\nC=\'${MISSING_:-c}\'\nD=\nE = e#1\n')
+    found = KafkaContainer().with_env_file(tmp_path / ".env").env
+    assert found == {"A": "a b", "B": 'a b "#', "C": "c", "D": "", "E": "e#1"}
 
 
 def test_what_the_broker_cannot_do_is_refused():
@@ -30,5 +87,9 @@ def test_what_the_broker_cannot_do_is_refused():
         KafkaContainer().with_env(5, "x")
     with pytest.raises(ValueError, match="supports only 'PLAINTEXT'"):
         KafkaContainer(security_protocol="SASL_SSL")
+    with pytest.raises(ConfigError, match="uses SSL"):
+        KafkaContainer(listener_name="OUT").with_env("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "OUT:SSL").start()
     with pytest.raises(ValueError, match="port 2181 is not exposed, expected 9093"):
         KafkaContainer().get_exposed_port(2181)
+    with pytest.raises(ValueError, match="expected a port"):
+        KafkaContainer().with_bind_ports(9093, 65536)
