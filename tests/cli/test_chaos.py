@@ -88,7 +88,7 @@ def test_targets_are_told_in_words(text: str, target: FaultTarget) -> None:
     assert parse(text) == target
 
 
-@pytest.mark.parametrize("text", ["0", "", "leader:a", "leader:/1", "leader:a/b", "everybody"])
+@pytest.mark.parametrize("text", ["-1", "", "leader:a", "leader:/1", "leader:a/b", "everybody"])
 def test_what_is_no_target_is_said_to_be_none(text: str) -> None:
     assert str(parse(text)).endswith("controller, broker, producer, consumer or random")
 
