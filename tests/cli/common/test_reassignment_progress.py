@@ -116,7 +116,7 @@ def test_a_topic_is_altered_and_says_where_each_config_comes_from(admin: Admin, 
         (
             ["reassign", "execute", "--partition", "refused:0=1,9"],
             1,
-            "Broker 9 is not registered: there are 1, 2, 3, 4",
+            "broker 9 is not registered: there are 1, 2, 3, 4",
         ),
         (["reassign", "execute", "--partition", "refused:0=1,1"], 1, "broker 1 is named twice in [1, 1]."),
         (
