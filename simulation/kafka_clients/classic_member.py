@@ -77,7 +77,8 @@ class ClassicMember(KafkaMember):
 
     async def _send_heartbeats(self, known: object) -> None:
         """Stay in this generation until the member must join again or close, and has given up its partitions."""
-        group, instance, session_ms, _, _ = self.membership
+        group, instance, session_ms, rebalance_ms, _ = self.membership
+        interval_ms = min(session_ms, rebalance_ms) // 5  # a slow application must have time to join again
         ending = False
         while True:
             ending = ending or self.closing or known != (self.subscription, self.topics)
@@ -85,7 +86,7 @@ class ClassicMember(KafkaMember):
                 self.reconcile(set())
                 if not self.owned:
                     return
-            await self.rest(session_ms // 5)
+            await self.rest(interval_ms)
             if ending and not self.owned:
                 return
             while (

@@ -96,6 +96,22 @@ def test_members_share_the_partitions_while_members_and_the_coordinator_change(p
     assert report.premises["G9"] > 0 < report.counts["commits"]
 
 
+def test_classic_members_with_slow_applications_join_again_in_time() -> None:
+    """Found by seed 302922408148470: they heard of a rebalance too late, and removed each other without end."""
+    slow = {"members": 2, "classic": 0, "session_ms": 8_000, "rebalance_ms": 3_000, "slow_us": 2_000_000}
+    figures = {"kafka": kafka.CALM | {"protocol": "classic"}, "groups": groups.CALM | slow | {"releases": False}}
+    options = Options(shape=LITTLE, faults=False, workloads=tuple(figures), figures=figures, converge_s=12)
+
+    def scenario(stage: ScenarioStage) -> None:
+        stage.workloads["groups"].depart("m2")
+        stage.until(lambda: owned(stage) == [3])
+        stage.world.start("m2")
+        stage.wait(3)
+        assert sorted(owned(stage)) == [1, 2]
+
+    assert play(scenario, 1, lambda seed: ScenarioStage(seed, options)).violations == []
+
+
 def test_two_kafka_members_that_own_one_partition_are_noticed() -> None:
     stage = group_stage("both")
     stage.open()
