@@ -106,7 +106,13 @@ def kafka_listener(
         return None
     settings = formatted.config.broker
     known = set(Limits.__struct_fields__)
-    limits = Limits(**{field: getattr(settings, field) for field in settings.__struct_fields__ if field in known})
+    listed = {
+        each.name: (each.partitions or -1, each.replication or -1, each.configs) for each in formatted.config.topics
+    }
+    limits = Limits(
+        listed_topics=listed,
+        **{field: getattr(settings, field) for field in settings.__struct_fields__ if field in known},
+    )
     directory = str(formatted.config.data_of(node))
     most = min(limits.max_connections, descriptors // len(formatted.listeners_of(node)))
     if most < limits.max_connections:

@@ -4,6 +4,8 @@ are not affected.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import msgspec
 
 from ...storage.limits import MAX_BATCH
@@ -49,6 +51,11 @@ class Limits(msgspec.Struct, frozen=True):
     stuck_ms: int = 30_000
     """A connection is closed if its client has sent a part of a request and then nothing for this time. A client may
     read its responses slowly: as in Kafka, only `connections_max_idle_ms` applies then.
+    """
+
+    listed_topics: Mapping[str, tuple[int, int, dict[str, str]]] = {}
+    """The partitions, replicas and configs with which these topics are created automatically: a client may ask for a
+    topic of the cluster file before the start has created it.
     """
 
     sweep_ms: int = 10_000

@@ -15,6 +15,7 @@ from barnabas.cli.main import main
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.config.overrides import with_topics
 from barnabas.cluster.config.settings import Topic
+from support.kafka_client import KafkaClient
 from support.real_clusters import Home, eventually, home
 
 ONE_NODE = "[[node]]\nid = 1\n"
@@ -105,6 +106,15 @@ def test_a_workload_writes_to_the_listed_topic_and_a_fork_creates_none() -> None
         cluster.delete_topic("old")
         with cluster.snapshot() as state, Cluster.fork(state) as fork, fork.admin() as admin:
             assert admin.list_topics() == ["users"]
+
+
+def test_a_client_that_asks_for_a_listed_topic_first_gets_it_as_listed(monkeypatch) -> None:
+    monkeypatch.setattr(Cluster, "_create_topics", lambda self: None)  # as in the first moment of `barnabas node`
+    with Cluster(config=parse(ONE_NODE + USERS), isolation="thread") as cluster, cluster.admin() as admin:
+        with KafkaClient(cluster.kafka) as client:
+            client.create("users")
+        [users] = admin.describe_topics(["users"])
+    assert (len(users.partitions), users.configs["cleanup.policy"]) == (4, "compact")
 
 
 @pytest.mark.long

@@ -25,6 +25,7 @@ from ....actors.metadata.state import PartitionState, TopicState
 from ..authorized_operations import CLUSTER_OPERATIONS, TOPIC_OPERATIONS
 from ..failed_brokers import DOUBT_MS
 from ..gateway import CommandOutcome, forward
+from ..limits import Limits
 from ..messages.describe_cluster import DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse
 from ..messages.describe_topic_partitions import (
     CursorResponse,
@@ -131,14 +132,18 @@ async def _create_missing(request: MetadataRequest, context: RequestContext) -> 
     image = context.view.image
     withheld = set(wanted) if image.like_kafka or not wanted else image.deleted_recently(wanted)
     making = wanted[:CREATED_AT_ONCE]
-    outcomes = await forward(context, [partial(_create_command, name) for name in making])
+    outcomes = await forward(context, [partial(_create_command, name, context.listener.limits) for name in making])
     for name, outcome in zip(making, outcomes, strict=True):
         refusals[name] = _creation_error(outcome)
     return refusals | dict.fromkeys(withheld, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION), withheld
 
 
-def _create_command(name: str, token: object) -> ClientCommand:
-    return AlterCluster(token, name, partial(CreateTopic, name=name, automatic=True), CREATION_MS, partitions=1)
+def _create_command(name: str, limits: Limits, token: object) -> ClientCommand:
+    partitions, replicas, configs = limits.listed_topics.get(name, (-1, -1, {}))
+    create = partial(
+        CreateTopic, name=name, partitions=partitions, replication=replicas, configs=configs, automatic=True
+    )
+    return AlterCluster(token, name, create, CREATION_MS, partitions=1)
 
 
 def _creation_error(outcome: CommandOutcome) -> ErrorCode:
