@@ -475,6 +475,8 @@ class AdminActor(Actor):
             sentence = f"{command.of} was created, but not every partition has a leader yet: are enough brokers up?"
             return Failure(Why.TIMED_OUT, sentence)
         sentence = f"no controller answered in time, so {command.of} may have changed or not: check it first"
+        if self.leadership.last_answer_stale:
+            sentence += ". A broker has no contact with an active controller either: does a majority of them run?"
         return Failure(Why.UNKNOWN_OUTCOME, sentence)
 
 

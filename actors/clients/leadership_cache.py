@@ -107,7 +107,7 @@ class LeadershipCache:
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
         self._answered_topics: set[str] = set()  # topics about which a broker has answered
         self._answered_at = 0  # when a broker with a lease last answered
-        self._last_answer_stale = False  # it came from a broker without a lease
+        self.last_answer_stale = False  # it came from a broker without a lease
         self._target = -1  # the newest metadata offset that was seen in a message
         self._request: FetchLeadership | None = None
         self._timer_set = False  # the timer for the next request is set
@@ -148,7 +148,7 @@ class LeadershipCache:
         """Return the failure to report when no broker has answered."""
         places = ", ".join(self.bootstrap)
         silence = f"no broker answers at {places}: is the cluster up, and does it run Barnabas {VERSION} or later?"
-        if self._last_answer_stale:
+        if self.last_answer_stale:
             silence = f"no broker at {places} has contact with an active controller: does a majority of them run?"
         return Failure(Why.NO_BROKERS, self.why_silent or silence)
 
@@ -240,7 +240,7 @@ class LeadershipCache:
         if digest.error is not ErrorCode.NONE or self._is_other_cluster(digest.cluster_id):
             return []
         self.answered = True
-        self._last_answer_stale = digest.stale
+        self.last_answer_stale = digest.stale
         if not digest.stale:
             self._answered_topics.update(self._requested_topics.get(digest.id, ()))
             self._answered_at = ctx.now

@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.actors.clients.commands import DescribeCluster
+from barnabas.actors.clients.commands import AlterCluster, DescribeCluster, Why
 from barnabas.actors.events.broker import MajorityLost, MajorityRestored
 from barnabas.simulation.world import Perfect
 from support.worlds.cluster_world import MS, NODES, Cluster
@@ -56,6 +56,16 @@ def test_a_broker_that_starts_without_a_majority_says_why_it_describes_nothing()
     survivor, _ = lose_majority(cluster)
     cluster.world.crash(survivor), cluster.world.start(survivor)
     assert "no majority of its controllers for" in cluster.describe().sentence
+
+
+def test_a_change_without_a_majority_fails_with_the_cause():
+    cluster = Describing().begin()
+    lose_majority(cluster)
+    cluster.world.tell("admin", "admin", AlterCluster.create_topic("token", "late", 1, 1, {}, 8_000))
+    cluster.until(lambda: bool(cluster.failures), 9_000)
+    [failure] = cluster.failures
+    assert failure.why is Why.UNKNOWN_OUTCOME
+    assert "does a majority of them run?" in failure.sentence
 
 
 @pytest.mark.parametrize("seed", range(3))
