@@ -169,7 +169,8 @@ def _show(description: "TopicDescription") -> None:
     for partition in description.partitions:
         for broker in partition.offline:
             where = f"broker {broker} cannot use its files of partition {partition.index}"
-            print(f"  {where}: its event ReplicaOffline says why; restart node {broker} to try again")
+            advice = f"Remove the cause; restart node {broker} only if the replica stays offline."
+            print(wrapped(f"{where}: its event ReplicaOffline says why. {advice}", indent=2))
     table(
         ("PARTITION", "LEADER", "EPOCH", "REPLICAS", "IN SYNC", "ELIGIBLE"),
         [

@@ -7,6 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from barnabas import Cluster
+from barnabas.actors.messages.describe_cluster import PartitionDescription, TopicDescription
+from barnabas.cli import topics
 from barnabas.cli.chaos.targets import parse, resolve
 from barnabas.cli.main import main
 from barnabas.cluster.config.loading import local
@@ -98,3 +100,10 @@ def test_commands_leave_a_node_of_another_machine_alone(tmp_path, capsys):
     injector.heal()
     assert started == [1]
     assert not (tmp_path / "node-2").exists()
+
+
+def test_a_restart_is_advised_only_for_a_replica_that_stays_offline(capsys):
+    """After a full disk or a damaged partition.metadata the broker opens its replica by itself."""
+    topics._show(TopicDescription("id", "orders", {}, [PartitionDescription(0, [1, 2], [1], [], 1, 0, 0, offline=[2])]))
+    told = " ".join(capsys.readouterr().out.split())
+    assert "ReplicaOffline says why. Remove the cause; restart node 2 only if the replica stays offline." in told
