@@ -30,6 +30,7 @@ from ..kernel import Context
 from ..messages.brokers import AlterReplicaState, ReportDamage
 from ..messages.envelope import Partition
 from ..metadata.controller_channel import ControllerChannel
+from ..metadata.elr_election import choose_eligible
 from ..metadata.follower import MetadataFollower
 from ..replication.replica import Replica
 from .lifecycle import BrokerLifecycle
@@ -130,13 +131,20 @@ class OfflineReplicas:
                 self._replicas.read_again(partition, self._metadata.image, ctx)
 
     def _leave_elr_to_others(self, partition: Partition, ctx: Context) -> None:
-        """Report a nameless log as damaged if another replica leads, or waits for this one to be elected."""
+        """Report a nameless log as damaged if another replica leads, or would be elected without this one."""
         image = self._metadata.image
         state = image.partitions.get(partition)
         if state is None or self._broker not in state.elr:
             return
-        others = {state.leader, *(claim.broker for claim in state.claims)} - {-1, self._broker, *state.offline}
-        if any(map(image.may_lead, others)):
+        offline = {self._broker, *state.offline}  # several logs may be nameless, and must not wait for each other
+        without = msgspec.structs.replace(
+            state,
+            elr=tuple(member for member in state.elr if member not in offline),
+            last_known_elr=(*state.last_known_elr, *(member for member in state.elr if member in offline)),
+        )
+        heir = choose_eligible(without, image.may_lead, image.min_insync(state))
+        leader = heir if state.leader == -1 else state.leader
+        if leader not in (-1, *offline) and image.may_lead(leader):
             report = ReportDamage(self._broker, self._lifecycle.broker_epoch, partition, state.leader_epoch)
             self._controllers.tell_active(report, ctx)
 

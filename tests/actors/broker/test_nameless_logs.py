@@ -70,9 +70,27 @@ def test_an_eligible_replica_is_copied_again_when_another_one_can_lead(power_los
     cluster.until(lambda: len(cluster.isr(leader)) == 2)
     for name in (leader, other) * power_loss:
         cluster.world.power_loss(name)
+        cluster.machines.reboot(name)
     restart_with_empty_id(cluster, nameless, "orders-0")
     for name in (leader, other) * power_loss:
         cluster.world.start(name)
     cluster.until(lambda: bool(cluster.told(LogQuarantined)) and cluster.whole(), 20_000)
     assert cluster.told(ReplicaOffline)
     assert lost(cluster) == []
+
+
+def test_an_eligible_replica_keeps_its_log_while_the_others_are_too_few_for_an_election():
+    cluster = Cluster(min_insync=3, shape=Shape(combined=False)).begin()
+    cluster.produced(3)
+    leader, (nameless, other) = cluster.leader(), cluster.followers()
+    cluster.world.crash(nameless)
+    cluster.until(lambda: len(cluster.isr(leader)) == 2)
+    for name in (leader, other):
+        cluster.world.power_loss(name)
+        cluster.machines.reboot(name)
+    content = restart_with_empty_id(cluster, nameless, "orders-0")
+    cluster.world.start(other)
+    cluster.run(8_000)
+    assert cluster.told(LogQuarantined) == []
+    cluster.disk(nameless).replace("orders-0/partition.metadata", content)
+    cluster.until(lambda: cluster.replica(nameless) is not None and cluster.replica(nameless).leading is not None)
