@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import asdict, replace
 
 from .addresses import Endpoint
-from .broker_configs import applied
+from .broker_configs import FIELDS, applied
 from .loading import configs_as_text
 from .rules import problems
 from .settings import ClusterConfig, Topic
@@ -21,7 +21,15 @@ Topics = Mapping[str, int | Mapping[str, object]] | Sequence[str]
 
 def with_broker_configs(config: ClusterConfig, configs: Mapping[str, object]) -> ClusterConfig:
     """Set broker configs by Kafka's names. Values may be text, as in `server.properties`."""
-    return _checked(applied(config, configs))
+    config = applied(config, configs)
+    try:
+        return _checked(config)
+    except ConfigError as error:
+        sentence = str(error)
+        for name in FIELDS.keys() & configs.keys():  # the caller has no cluster file, and does not know its keys
+            table, key = FIELDS[name]
+            sentence = sentence.replace(f"`{key}` in [{table}]", f"`{name}`")
+        raise ConfigError(sentence) from None
 
 
 def with_topics(config: ClusterConfig, topics: Topics) -> ClusterConfig:

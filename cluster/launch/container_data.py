@@ -40,6 +40,7 @@ VOLUMES = {
 """Maps each place where people mount a volume to the data directory in it."""
 
 PROPERTY_FILES = (
+    "opt/kafka/config/server.properties",  # Wurstmeister
     "mnt/shared/config/server.properties",  # Apache
     "opt/bitnami/kafka/config/server.properties",
     "bitnami/kafka/config/server.properties",
@@ -75,8 +76,8 @@ def mounted_volume(environment: Mapping[str, str]) -> str | None:
 
 
 def prepare_broker(service: Service, data: Path, say: Callable[[str], None]) -> FormattedCluster:
-    """Format the cluster of one node. `say` gets a sentence for each variable that the stored data overrules. Raises
-    ClusterRefused.
+    """Format the cluster of one node. `say` gets a sentence for each variable that the stored data overrules, and one
+    if the records of the last start are missing. Raises ClusterRefused.
     """
     stored = read_formatted(data)
     config = service.config.with_data(str(data))
@@ -93,6 +94,9 @@ def prepare_broker(service: Service, data: Path, say: Callable[[str], None]) -> 
     if identity is not None and service.cluster_id not in (None, identity.cluster_id):
         say(f"the cluster keeps the id {identity.cluster_id} of its data in {directory}")
     if stored is not None and _is_outdated(stored, node, identity):
+        if identity is None:
+            before = stored.config.data_of(stored.config.nodes[0])
+            say(f"the broker starts without records: its last start had them in {before}, and {directory} has none")
         (data / RUNTIME_FILE).unlink()
         stored = None
     config = replace(config, nodes=(node,))

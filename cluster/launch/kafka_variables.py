@@ -23,7 +23,7 @@ _COMMANDS = re.compile(r"(HOSTNAME|PORT|BROKER_ID|RACK|KAFKA_\w+)_COMMAND|CUSTOM
 _SECURITY_NAMES = re.compile(
     r"(?<![A-Z])(SSL|TLS|SASL|JAAS|KERBEROS|CERTIFICATE|CREDENTIALS|PASSWORDS?|USERS?|USERNAME|ACLS?|AUTHORIZER)(?![A-Z])"
 )
-_SECURITY_VALUES = re.compile(r"^(SSL|SASL\w*)$|-Djava\.security\.(auth\.login\.config|krb5)|-Djavax\.net\.ssl")
+_SECURITY_VALUES = re.compile(r"(?i)^(SSL|SASL\w*)$|-Djava\.security\.(auth\.login\.config|krb5)|-Djavax\.net\.ssl")
 _OFF = ("false", "no", "none", "plaintext")
 
 

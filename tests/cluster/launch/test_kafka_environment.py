@@ -76,6 +76,8 @@ def test_the_id_of_the_node(variables, node):
         ("_ADVERTISED_PORT=65536", "from 1 to 65535"),
         ("_NODE_ID=one", "expected a whole number"),
         ("_NUM_PARTITIONS=many", "expected a whole number"),
+        ("_DEFAULT_REPLICATION_FACTOR=3", "^`default.replication.factor` is 3, expected at most 1"),
+        ("_BROKER_SESSION_TIMEOUT_MS=500", "^`broker.session.timeout.ms` is 500, expected more than"),
         ("_LOG_DIRS=/a,/b", "names 2 directories"),
         ("_LOG_DIRS=/a _METADATA_LOG_DIR=/b", "names 2 directories"),
         ("CLUSTER_ID=é", "ASCII"),
@@ -91,6 +93,7 @@ def test_the_id_of_the_node(variables, node):
         ("_CLIENT_PASSWORDS=secret", "asks for encryption"),
         ("_TLS_TYPE=PEM", "asks for encryption"),
         ("_ZOOKEEPER_PROTOCOL=SASL", "asks for encryption"),
+        ("_SECURITY_PROTOCOL=sasl_ssl", "asks for encryption"),
         ("_OPTS=-Djava.security.auth.login.config=/secret", "asks for encryption"),
         ("ALLOW_PLAINTEXT_LISTENER=no", "only PLAINTEXT"),
         ("_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1", "several nodes"),
@@ -141,8 +144,9 @@ def test_any_text_is_refused_or_gives_addresses_for_clients(text):
 # --- Files and directories
 
 
-def test_variables_win_over_a_mounted_file(tmp_path):
-    path = tmp_path / "mnt/shared/config/server.properties"
+@pytest.mark.parametrize("folder", ["mnt/shared/config", "opt/kafka/config"])
+def test_variables_win_over_a_mounted_file(tmp_path, folder):
+    path = tmp_path / folder / "server.properties"
     path.parent.mkdir(parents=True)
     path.write_text("# node.id=4 \\\nnode.id = 3\r\nnum.partitions: 2\nlisteners=A://\\:1,\\\n   B://:2\nother\n")
     environment = {IMAGE_ROOT: str(tmp_path), "KAFKA_NUM_PARTITIONS": "5"}
@@ -183,7 +187,14 @@ def test_either_volume_may_be_replaced(tmp_path):
     shutil.rmtree(tmp_path / "data")
     assert prepared(tmp_path, "_LOG_DIRS=/volume _NODE_ID=0") == first
     shutil.rmtree(tmp_path / "volume")
-    assert prepared(tmp_path, "_LOG_DIRS=/volume _NODE_ID=3 _KRAFT_CLUSTER_ID=new") == ("new", 3, "volume", "")
+    assert prepared(tmp_path, "_LOG_DIRS=/volume _NODE_ID=3 _KRAFT_CLUSTER_ID=new")[:3] == ("new", 3, "volume")
+
+
+@pytest.mark.parametrize("variables", ["_LOG_DIRS=/other", ""])
+def test_a_start_says_when_it_leaves_the_records_of_the_last_one_behind(tmp_path, variables):
+    assert prepared(tmp_path, "_LOG_DIRS=/volume")[3] == ""
+    assert f"starts without records: its last start had them in {tmp_path}/volume" in prepared(tmp_path, variables)[3]
+    assert prepared(tmp_path, variables)[3] == ""
 
 
 def test_the_data_of_kafka_is_refused_and_left_alone(tmp_path):
