@@ -44,6 +44,7 @@ class ScriptParser(argparse.ArgumentParser):
 
 def _addresses(text: str) -> list[str]:
     places = [place.strip().rpartition("://")[2] for place in text.split(",") if place.strip()]
+    places = [f"localhost{place}" if place.startswith(":") else place for place in places]  # as in Java
     if not places or not all(map(is_address, places)):
         raise argparse.ArgumentTypeError(f"{text!r} is not HOST:PORT, or several of them with commas between")
     return places

@@ -133,10 +133,11 @@ def _connected(arguments: argparse.Namespace) -> KafkaConnection:
 
 def _own_broker() -> str:
     from ...cluster.config.loading import ConfigError
+    from ...cluster.launch.container_data import mounted_properties
     from ...cluster.launch.kafka_environment import read_service
 
     try:
-        return read_service(os.environ).listeners[0].address.replace("*", "127.0.0.1")
+        return read_service(os.environ, mounted_properties(os.environ)).listeners[0].address.replace("*", "127.0.0.1")
     except ConfigError as error:
         raise Failed(error) from None
 

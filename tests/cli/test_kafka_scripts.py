@@ -7,6 +7,7 @@ import pytest
 from barnabas import Cluster
 from barnabas.cli.kafka_scripts import api_versions, topics
 from barnabas.cluster.config.addresses import Endpoint, free_ports
+from barnabas.cluster.launch.container_data import IMAGE_ROOT
 
 pytestmark = pytest.mark.xdist_group("kafka_scripts")
 
@@ -63,6 +64,20 @@ def test_each_broker_is_listed_with_its_apis(server, capsys):
     assert (head, tail) == (f"{server} (id: 1 rack: null isFenced: false) -> (", ")")
     assert {"\tMetadata(3): 0 to 13 [usable: 13],", "\tOffsetDelete(47): 0 [usable: 0],"} <= set(apis)
     assert not apis[-1].endswith(",")
+
+
+def test_an_address_without_a_host_means_this_machine(server):
+    words = ["--bootstrap-server", server.removeprefix("127.0.0.1")]
+    assert (topics.main([*words, "--list"]), api_versions.main(words)) == (0, 0)
+
+
+def test_zookeeper_stands_for_the_listener_in_a_mounted_file(server, tmp_path, monkeypatch):
+    path = tmp_path / "opt/kafka/config/server.properties"
+    path.parent.mkdir(parents=True)
+    path.write_text(f"listeners=PLAINTEXT://{server}\n")
+    monkeypatch.setenv(IMAGE_ROOT, str(tmp_path))
+    assert topics._own_broker() == server
+    assert topics.main(["--zookeeper", "zookeeper:2181", "--list"]) == 0
 
 
 def test_without_a_broker_both_fail(tmp_path, capsys):
