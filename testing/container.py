@@ -24,12 +24,17 @@ from ..cluster.directory.layout import LOG_FILE, ClusterRefused
 from ..cluster.launch.backends import NotPossible
 from ..cluster.launch.container_data import name_cluster
 from ..cluster.launch.kafka_environment import read_service
+from ..cluster.launch.kafka_variables import config_name
 from ..transport.endpoints import host_and_port
 
 _NO_DOCKER = "the broker is a process on this machine, and there is no Docker"
 _NO_FILES = "the broker has no file system of its own: set configs with `with_env`, keep data with Cluster(data=...)"
 _NO_NETWORK = f"the broker listens on {LOOPBACK}, where containers do not reach it: run the image of Barnabas for them"
-_MISLEADING_OPTIONS = ("network", "transferables", "volumes")  # of the constructor
+_MISLEADING_OPTIONS = ("network", "transferables", "volumes")  # of the constructor and of `with_kwargs`
+_PLACES = {  # configs without an effect here: the broker has its own address and directory
+    *("listeners", "host.name", "port", "advertised.listeners", "advertised.host.name", "advertised.port"),
+    *("log.dir", "log.dirs", "metadata.log.dir"),
+}
 
 _ASSIGNMENT = re.compile(
     r"""^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|(.*?))(?:[ \t]+#.*)?[ \t]*$""",
@@ -70,7 +75,7 @@ class KafkaContainer:
         self.listener_name = listener_name
         self.security_protocol = security_protocol
         self.env = dict(env or {})
-        self._ignored = [name for name in _MISLEADING_OPTIONS if kwargs.get(name)]
+        self._docker_options = kwargs
         self._host_port = 0  # 0: a free port
         self._cluster: Cluster | None = None  # None: not running
         self._stopped = False
@@ -116,13 +121,19 @@ class KafkaContainer:
         if self._cluster is not None:
             return self
         service = read_service(self._variables())
-        if ignored := [*service.ignored, *self._ignored]:
+        if ignored := sorted({*service.ignored, *self._misleading()}):
             warnings.warn(f"Barnabas ignores {', '.join(ignored)}", RuntimeWarning, stacklevel=2)
         node = replace(service.config.nodes[0], kafka=Endpoint(LOOPBACK, self._host_port).plain)
         cluster = _NamedCluster(config=replace(service.config, nodes=(node,)))
         cluster.cluster_id = service.cluster_id
         self._cluster = cluster.start()
         return self
+
+    def _misleading(self) -> list[str]:
+        """Return the variables and options that ask for an address, a directory or files that the broker lacks."""
+        variables = (name for name, value in self.env.items() if name.startswith("KAFKA_") and value not in (None, ""))
+        places = (name for name in variables if config_name(name) in _PLACES)
+        return [*places, *filter(self._docker_options.get, _MISLEADING_OPTIONS)]
 
     def _variables(self) -> dict[str, str]:
         """Return the environment. By default it has the listeners of testcontainers, to which a protocol map refers."""
@@ -205,6 +216,7 @@ class KafkaContainer:
         return self
 
     def with_kwargs(self, **kwargs: object) -> Self:
+        self._docker_options |= kwargs
         return self
 
     def maybe_emulate_amd64(self) -> Self:

@@ -60,8 +60,11 @@ def test_a_broker_runs_from_start_to_stop_with_its_variables_and_its_port():
     container = KafkaContainer("confluentinc/cp-kafka:7.6.0", 29093, mem_limit="1g", volumes=[("a", "b", "ro")])
     container.with_env("KAFKA_CFG_NUM_PARTITIONS", 3).with_bind_ports(29093, free.port).with_cluster_id("chosen")
     container.with_envs(KAFKA_BROKER_ID="0", KAFKA_CREATE_TOPICS="users:2:1", KAFKA_HEAP_OPTS="-Xmx1g")
+    container.with_envs(KAFKA_LOG_DIRS="/data", KAFKA_CFG_ADVERTISED_LISTENERS="A://kafka:1", KAFKA_PORT="")
+    container.with_kwargs(network="mine", platform="linux/amd64")
     assert container.status == "not_started"
-    with pytest.warns(RuntimeWarning, match="ignores KAFKA_HEAP_OPTS, volumes$"):
+    ignored = "KAFKA_CFG_ADVERTISED_LISTENERS, KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS, network, volumes"
+    with pytest.warns(RuntimeWarning, match=f"ignores {ignored}$"):
         container.start(timeout=60)
     with container:
         assert (container.get_container_host_ip(), container.get_exposed_port(29093)) == free
