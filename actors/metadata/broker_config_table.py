@@ -801,7 +801,7 @@ _HARMLESS = (
         _text("early.start.listeners", "list"),
     ),
     *_harmless(
-        "No effect: follower.replication.throttled.rate limits moves.",
+        "No effect: the config follower.replication.throttled.rate limits moves.",
         _long("leader.replication.throttled.rate", LONG_MAX, low=0, dynamic=True),
     ),
     *_harmless(
