@@ -310,7 +310,9 @@ class LogContentsChecker(Checker):
             return
         self.premise("DELETED")
         directory = cast("Log", replica.log).directory
-        for number in leading.isr:
+        # The role may still count a fenced broker, for some inputs after the leader's metadata has dropped it.
+        state = dict(images_of(world.hosts[source]))["broker"].partitions.get(partition)
+        for number in leading.isr if state is None else state.isr:
             broker = self.run.metadata.brokers.get(number)
             if broker is None or broker.endpoint in self.oracle.lossy:
                 continue
