@@ -17,6 +17,7 @@ from ..actors.kernel import Actor, Incarnation, Message
 from ..actors.messages.leadership import TOPIC_LEADERSHIP
 from ..actors.node import Node
 from ..storage.disk.memory import MemoryDisk
+from ..transport.clock import now_and_application_wall
 from ..transport.codec import AnotherVersion
 from ..transport.node_loop import CLIENT, Ending, NodeLoop
 from .errors import BarnabasError, ForkedClient
@@ -55,6 +56,7 @@ class ZeroMqRuntime:
             topics={TOPIC_LEADERSHIP: CLIENT},
             watch_all=not frugal,
             shared_context=share.context,
+            clocks=now_and_application_wall,
             on_turn=None if frugal else self._follow,
             on_another_version=self._refused,
             on_redirected=self._redirected,

@@ -64,3 +64,9 @@ def now_and_wall() -> tuple[Millis, Millis]:
     """Read the monotonic clock and the wall clock, in the form that a node expects."""
     now, wall = time.clock_gettime_ns(_MONOTONIC) // 1_000_000, wall_ns() // 1_000_000 + _shift_ms
     return now, wall  # type: ignore[return-value]  # a call of `Millis` takes as long as reading a clock
+
+
+def now_and_application_wall() -> tuple[Millis, Millis]:
+    """Like `now_and_wall`, for a client: its records get the application's time, also if a test has replaced that."""
+    now, wall = time.clock_gettime_ns(_MONOTONIC) // 1_000_000, time.time_ns() // 1_000_000 + _shift_ms
+    return now, wall  # type: ignore[return-value]

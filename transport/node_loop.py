@@ -163,6 +163,7 @@ class NodeLoop:
     watch_all            detect the death of every peer that this node sends requests to
     shared_context       a ZeroMQ context that the caller ends. Descriptors are scarce then, so uvloop is not used
     listener             the listener for Kafka clients
+    clocks               reads the monotonic clock and the wall clock for each input
     on_turn              called on the loop after each turn. It can read what the actors have learned, and subscribe or
                          watch
     on_slow              called when a handler was slow, with its input and the seconds that it took
@@ -188,6 +189,7 @@ class NodeLoop:
         insecure: bool = False,
         dial: Mapping[str, str] | None = None,
         listener: ClientListener | None = None,
+        clocks: Callable[[], tuple[Millis, Millis]] = now_and_wall,
         on_start: Callable[[NodeLoop], None] = _nothing,
         on_event: Callable[[Address, Event], None] = _nothing,
         on_turn: Callable[[NodeLoop], None] | None = None,
@@ -213,6 +215,7 @@ class NodeLoop:
         self._insecure = insecure
         self._dial = dict(dial or {})
         self._listener = listener
+        self._clocks = clocks
         self._on_start = on_start
         self._on_event = on_event
         self._on_turn = on_turn
@@ -347,7 +350,7 @@ class NodeLoop:
         for endpoint in self._first_watched:
             self.watch(endpoint)
         self._on_start(self)
-        node.start(*now_and_wall())
+        node.start(*self._clocks())
         self._carry_out(node)
         self._listen()
         self._turn()
@@ -381,22 +384,22 @@ class NodeLoop:
             idle = True
             if self._posted:
                 actor, message = self._posted.popleft()
-                node.tell(actor, message, *now_and_wall())
+                node.tell(actor, message, *self._clocks())
                 at, idle = self._handled(node, at, message), False
             if listener is not None and listener.pending and not self.ended:
-                at, idle = self._handled(node, at, listener.step(node, *now_and_wall())), False
+                at, idle = self._handled(node, at, listener.step(node, *self._clocks())), False
             if (sockets.readable or (idle and sockets.touched and sockets.settle())) and not self.ended:
                 idle = False
                 if received := sockets.receive():
                     envelope, origin = received
-                    now, wall = now_and_wall()
+                    now, wall = self._clocks()
                     node.deliver(envelope, origin, now, wall)
                     at = self._handled(node, at, envelope.body)
             if idle or self.ended or at - began > TURN_SECONDS:
                 break
         deadline = node.deadline
         if deadline is not None and not self.ended and deadline <= monotonic_ns() // 1_000_000:
-            node.advance(*now_and_wall())
+            node.advance(*self._clocks())
             at = self._handled(node, at, "timers")
         self._settle(node, sockets, at)
 
@@ -446,7 +449,7 @@ class NodeLoop:
         if node is None or sockets is None or self._finished is None or self._finished.done():
             return
         began = monotonic()
-        give(*now_and_wall())
+        give(*self._clocks())
         self._settle(node, sockets, self._handled(node, began, what))
 
     def _handled(self, node: Node, began: float, what: object) -> float:

@@ -112,6 +112,13 @@ def test_a_cluster_keeps_the_real_time_under_freezegun(date, loop, monkeypatch):
                 assert admin.list_offsets([("orders", 0)], "earliest") == {("orders", 0): start}
 
 
+def test_a_producer_stamps_records_with_the_time_of_the_application():
+    with Cluster(1, isolation="thread", topics=["orders"]) as cluster, cluster.producer() as producer:
+        for date, timestamp in (("2024-01-01", 1_704_067_200_000), ("2099-01-01", 4_070_908_800_000)):
+            with freeze_time(date):
+                assert producer.send("orders", date).result(30).timestamp == timestamp
+
+
 def test_the_wall_clock_is_real_where_time_machine_replaces_every_function(monkeypatch):
     before = time.time_ns()
     with monkeypatch.context() as patch:
