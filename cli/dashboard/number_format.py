@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 BARS = "▁▂▃▄▅▆▇█"
@@ -70,7 +71,12 @@ def span(ms: int) -> str:
 
 
 def fit(text: str, width: int, *, right: bool = False) -> str:
-    """Pad or cut a text to this width. A cut text ends in an ellipsis."""
+    """Pad or cut a text to this width. The cut is before a word if possible, and keeps the index of a partition."""
     if len(text) > width:
-        return text[: max(0, width - 1)] + "…" if width > 0 else ""
+        index = re.search(r"-\d+$", text)
+        end = f"…{index[0]}" if index and len(index[0]) < width else "…"
+        start = text[: max(0, width - len(end))]
+        if text[len(start)].isalnum():
+            start = re.sub(r"(?<=[-_., ])[^\W_]+$", "", start)
+        text = (start + end)[:width]
     return text.rjust(width) if right else text.ljust(width)

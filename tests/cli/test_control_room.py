@@ -504,4 +504,10 @@ def test_sizes_spans_and_bars() -> None:
     assert [size(None), size(0), size(1234), size(45_000_000)] == ["-", "0 B", "1.2 KB", "45 MB"]
     assert [span(400), span(12_000), span(180_000), span(7_200_000)] == ["0.4 s", "12 s", "3 min", "2 h"]
     assert bars([0, 1, 4, 8], 6) == "  ▁▂▅█"
-    assert fit("orders-0", 5) == "orde…"
+
+
+def test_a_long_name_keeps_whole_words_and_the_index_of_its_partition() -> None:
+    assert fit("billing.invoices.rejected-11", 24) == "billing.invoices.…-11   "
+    assert fit("billing.invoices.rejected-11", 20) == "billing.invoices…-11"
+    assert fit("billing_service", 12) == "billing_…   "
+    assert [fit("orders-0", width) for width in (5, 2, 0)] == ["or…-0", "o…", ""]
