@@ -7,6 +7,7 @@ the same effect as once. If a repeated deletion finds no group, the first reques
 To list all groups, the client asks all brokers, since each coordinator knows only its own groups. The list is complete
 when every leader of a partition of the group topic has answered. If one of these partitions gets a new leader, the
 client starts again: a group may have moved from a broker that was not asked yet to one that has already answered.
+While the topic does not exist there are no groups, so the client does not wait for a broker that may be dead.
 """
 
 from __future__ import annotations
@@ -75,8 +76,9 @@ class _PendingRequest:
 class _PendingListing:
     """A request to all brokers for their groups."""
 
-    def __init__(self, command: AskAllCoordinators, now: Millis) -> None:
+    def __init__(self, command: AskAllCoordinators, leadership: LeadershipCache, now: Millis) -> None:
         self.command = command
+        self.earlier_request = leadership.last_request  # its answer may be older than the first group
         self.deadline = Millis(now + command.timeout_ms)
         self.attempt = 0
         self.listings: dict[str, list[GroupListing]] = {}  # the answers by node
@@ -103,7 +105,7 @@ class CoordinatorRequests:
             pending = _PendingRequest(command, self._leadership, ctx.now)
             pending.discovery.start(ctx)
         else:
-            pending = _PendingListing(command, ctx.now)
+            pending = _PendingListing(command, self._leadership, ctx.now)
             self._leadership.want(GROUP_OFFSETS, ctx)
         self._pending[self._next_id] = pending
         self._attempt(self._next_id, ctx)
@@ -189,10 +191,7 @@ class CoordinatorRequests:
             return
         pending.listings[node_of(sender)] = reply.groups
         if self._has_all_listings(pending):
-            self._remove_pending(reply.id, ctx)
-            groups = [group for node in sorted(pending.listings) for group in pending.listings[node]]
-            groups.sort(key=lambda group: group.group)
-            self._callbacks.answered(pending.command.token, GroupsListed(reply.id, ErrorCode.NONE, groups))
+            self._finish_listing(reply.id, pending, ctx)
 
     def _has_all_listings(self, gathering: _PendingListing) -> bool:
         known = self._leadership.topics.get(GROUP_OFFSETS)
@@ -207,10 +206,12 @@ class CoordinatorRequests:
         pending = self._pending[number]
         if ctx.now >= pending.deadline:
             self._fail(number, self._timeout_failure(pending), ctx)
-        elif isinstance(pending, _PendingListing):
-            self._request_listings(number, pending, ctx)
-        else:
+        elif isinstance(pending, _PendingRequest):
             self._send_to_coordinator(number, pending, ctx)
+        elif pending.listings and self._leadership.missing_after(pending.earlier_request, GROUP_OFFSETS):
+            self._finish_listing(number, pending, ctx)
+        else:
+            self._request_listings(number, pending, ctx)
 
     def _send_to_coordinator(self, number: int, pending: _PendingRequest, ctx: Context) -> None:
         route = pending.discovery.route()
@@ -242,6 +243,12 @@ class CoordinatorRequests:
         ctx.set_timer(CoordinatorRequestDue(number), min(delay_ms, left))
 
     # --- Outcomes ---
+
+    def _finish_listing(self, number: int, pending: _PendingListing, ctx: Context) -> None:
+        self._remove_pending(number, ctx)
+        groups = [group for node in sorted(pending.listings) for group in pending.listings[node]]
+        groups.sort(key=lambda group: group.group)
+        self._callbacks.answered(pending.command.token, GroupsListed(number, ErrorCode.NONE, groups))
 
     def _remove_pending(self, number: int, ctx: Context) -> None:
         del self._pending[number]

@@ -105,7 +105,7 @@ class LeadershipCache:
         self._wanted: dict[str, None] = {}
         self._deleted_topics: dict[TopicId, int] = {}  # with a metadata offset at which the topic was gone
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
-        self._answered_topics: set[str] = set()  # topics about which a broker has answered
+        self._answered_topics: dict[str, int] = {}  # topics about which a broker has answered, with the request's id
         self._answered_at = 0  # when a broker with a lease last answered
         self.last_answer_stale = False  # it came from a broker without a lease
         self._target = -1  # the newest metadata offset that was seen in a message
@@ -143,6 +143,15 @@ class LeadershipCache:
         does not exist.
         """
         return topic in self._answered_topics or topic in self.topics
+
+    @property
+    def last_request(self) -> int:
+        """The id of the newest request so far."""
+        return self._next_id
+
+    def missing_after(self, request: int, topic: str) -> bool:
+        """Whether the topic does not exist, as a broker with a lease has answered to a later request than this one."""
+        return topic not in self.topics and self._answered_topics.get(topic, request) > request
 
     def unreachable(self) -> Failure:
         """Return the failure to report when no broker has answered."""
@@ -242,7 +251,7 @@ class LeadershipCache:
         self.answered = True
         self.last_answer_stale = digest.stale
         if not digest.stale:
-            self._answered_topics.update(self._requested_topics.get(digest.id, ()))
+            self._answered_topics.update(dict.fromkeys(self._requested_topics.get(digest.id, ()), digest.id))
             self._answered_at = ctx.now
         for topic in digest.topics:
             if digest.offset > self._deleted_topics.get(topic.id, digest.offset):

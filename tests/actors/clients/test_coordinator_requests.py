@@ -226,3 +226,20 @@ def test_without_the_topic_there_are_no_groups_once_everybody_has_said_so() -> N
     answer = admin.answers["t"]
     assert isinstance(answer, GroupsListed)
     assert answer.groups == []
+
+
+def test_without_the_topic_a_dead_broker_does_not_hold_up_the_list() -> None:
+    admin = Admin()
+    for token in ("first", "second"):
+        admin.asking.ask(AskAllCoordinators(token, [], []), admin.ctx)
+        if token == "first":
+            admin.led_by(1, topic=False)
+        [*_, (_, question)] = admin.asked(ListGroups)
+        assert isinstance(question, ListGroups)
+        listed(admin, 1, question.id)
+        admin.ctx.sleep(1_000, admin)
+        if token == "second":
+            assert token not in admin.answers, "the topic may have been created since the first list"
+            admin.led_by(1, topic=False)
+            admin.ctx.sleep(1_000, admin)
+        assert admin.answers[token] == GroupsListed(question.id, ErrorCode.NONE, [])
