@@ -21,6 +21,7 @@ from ..directory.event_file import EventFile
 from ..directory.format_migration import migrate
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import moved_addresses
+from .added_brokers import AddedBrokers
 from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
 from .node_actors import BROKER
 from .reports import NodeReport
@@ -83,10 +84,12 @@ def opened_node(
         def note(actor: Address, event: Event) -> None:
             if isinstance(event, BrokerUnfencedEvent):
                 tell(NodeReport("unfenced", event.broker))
+            added_brokers.note(event, node_loop)
             node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
 
         config = formatted.config
         place = node_endpoints(config, config.node(node_id))
+        added_brokers = AddedBrokers(place.watch)
         node_loop = NodeLoop(
             made,
             bind=place.bind,

@@ -282,6 +282,7 @@ def test_a_broker_is_added_to_a_running_cluster_takes_its_share_and_another_goes
             assert place.barnabas("broker", "decommission", 1, "--cancel").out == "broker 1 stays in the cluster\n"
             assert place.barnabas("broker", "decommission", 4).code == 0
             assert place.barnabas("broker", "remove", 4).out == "removed broker 4 from the cluster\n"
+            assert "broker 4's process has ended" in place.barnabas("events").out  # not only after its session
             assert [row["broker"] for row in json.loads(place.barnabas("broker", "list", "--json").out)] == [1, 2, 3]
             assert [row["node"] for row in json.loads(place.barnabas("ps", "--json").out)] == [1, 2, 3]
             read = place.barnabas("consume", "orders", "--from-beginning", "--max-messages", 100)
