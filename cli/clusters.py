@@ -256,11 +256,11 @@ def _watch(
     watching = Supervision(formatted, launcher, say, started.ended if supervised else ())
     if supervised:
         record_supervisor(formatted.directory)
-    if ready == -1:
-        print("Ctrl-C stops it", flush=True)
-    else:
-        write = detach(formatted, ready, code)
     try:
+        if ready == -1:
+            print("Ctrl-C stops it", flush=True)
+        else:
+            write = detach(formatted, ready, code)
         watching.run()
     except KeyboardInterrupt:
         say("stopping")

@@ -1,15 +1,17 @@
 """`barnabas run`, and the options of `barnabas up` that replace a cluster file."""
 
 import sys
+from types import SimpleNamespace
 
 import pytest
 
-from barnabas.cli import main
+from barnabas.cli import clusters, main
 from barnabas.cli.common.cluster_options import named_config
 from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
 from barnabas.cluster.config.loading import local, parse
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import read_formatted
+from barnabas.cluster.launch import restart_policy
 from support.real_clusters import home
 
 
@@ -106,3 +108,17 @@ def test_a_detached_cluster_stays_when_nobody_reads_the_output(place, restart):
         up.stdout.close()
         assert up.wait(60) == 0
     assert place.barnabas("down").out.startswith("stopped 1 node")
+
+
+def test_ctrl_c_directly_after_the_invitation_is_a_clean_stop(tmp_path, monkeypatch):
+    said = []
+
+    def interrupted(text, flush):
+        said.append(text)
+        if text == "Ctrl-C stops it":
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(clusters, "print", interrupted, raising=False)
+    monkeypatch.setattr(restart_policy, "Supervision", lambda *given: None)
+    assert clusters._watch(SimpleNamespace(directory=tmp_path), None, None, -1, 0, supervised=False) == 0
+    assert said[1:] == ["stopping", "stopped"]
