@@ -16,10 +16,11 @@ from barnabas import Cluster
 from barnabas.cli.chaos import scenario
 from barnabas.cli.common.arguments import PATHS
 from barnabas.cli.common.partition_arguments import targets_in
-from barnabas.client.user_text import NotText, expand_home, read_user_lines
+from barnabas.client.user_text import NotText, expand_home, read_properties, read_user_lines
 from barnabas.cluster.config import loading
 from barnabas.simulation import history
 from barnabas.simulation.schedule import Schedule
+from barnabas.testing import KafkaContainer
 from support.commands import COMMANDS
 from support.saved_text import FORMS
 
@@ -33,17 +34,19 @@ SAMPLES = {
         f'{{"partitions": [\n{{"topic": "{WORD}", "partition": 0, "replicas": [1]}}]}}\n',
     ),
     "cluster/config/loading.py": (loading.load, f'[[node]]\nid = 1\nrack = "{WORD}"\n'),
+    "client/user_text.py": (read_properties, f"# a comment\nname={WORD}\n"),
+    "testing/container.py": (lambda path: KafkaContainer().with_env_file(path).env, f'NAME="{WORD}"\nOTHER=1\n'),
     "simulation/history.py": (history.read, history.dump([history.Op(WORD, "send", "t-0", 1, 2)]).decode()),
     "simulation/schedule.py": (Schedule.read, SCHEDULE.replace('"found":"', f'"found":"{WORD}')),
 }
 WITHOUT_SAMPLE = {
     "cli/produce.py",  # tests/cli/test_produce_and_consume.py gives it all forms
     "cluster/config/toml_files.py",  # reads for other modules
-    "client/user_text.py",
 }
 OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
     *("cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
+    *("cluster/launch/container_data", "cluster/launch/start_topics", "testing/container", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop"),
     "simulation/scenarios/",
