@@ -58,8 +58,8 @@ def repairs(
         whole = sorted(name for name in copies.get(directory, ()) if (directory, name) not in damaged)
         others = [name for name in whole if name != node]
         hurt = (directory, node) in damaged
-        sentence = _sentence(node, directory, others, data, hurt=hurt)
-        advice.append(Repair(node, directory, sentence, _log_file(by_place[directory, node]) if others else ""))
+        file = _log_file(by_place[directory, node]) if others else ""
+        advice.append(Repair(node, directory, _sentence(node, directory, others, data, file, hurt=hurt), file))
     unexplained = [
         directory
         for directory in sorted(differ)
@@ -97,7 +97,7 @@ def _derived(finding: Finding) -> bool:
     return finding.file.endswith(_DERIVED)
 
 
-def _sentence(node: str, directory: str, others: list[str], data: str | None, *, hurt: bool) -> str:
+def _sentence(node: str, directory: str, others: list[str], data: str | None, file: str, *, hurt: bool) -> str:
     if directory == "":
         return f"restore the file, and no other, from a copy of {node}; the node needs its identity to join"
     if not hurt:
@@ -109,9 +109,10 @@ def _sentence(node: str, directory: str, others: list[str], data: str | None, *,
         )
     topic, _, partition = directory.rpartition("-")
     if others:
+        first = f"`barnabas verify {data} --set-aside`, then " if file else ""
         return (
-            f"{' and '.join(others)} {'has' if len(others) == 1 else 'have'} an intact copy: `barnabas verify {data} "
-            f"--set-aside`, then start the cluster, and {node} copies it again"
+            f"{' and '.join(others)} {'has' if len(others) == 1 else 'have'} an intact copy: {first}start the cluster, "
+            f"and {node} copies it again"
         )
     if data is None:
         return "verify the data directory of the cluster, to see whether another node has an intact copy"

@@ -79,6 +79,8 @@ def test_the_advice_holds(tmp_path: Path, capsys: pytest.CaptureFixture[str]) ->
     assert capsys.readouterr().out.endswith(
         f"renamed to {log}.damaged\nstart the cluster, and the nodes copy these logs again\n"
     )
+    assert main(["verify", str(data)]) == 1
+    assert capsys.readouterr().out.endswith(f"an intact copy: start the cluster, and node-{leader} copies it again\n")
     with Cluster(brokers=3, data=data, isolation="thread") as cluster:
         with cluster.consumer("orders") as consumer:
             assert [record.value for record in consumer.poll(30)] == [b"x" * 1000]
