@@ -164,8 +164,8 @@ def test_every_event_is_told_once_and_in_order_also_across_a_crash() -> None:
         ]
         assert [event.ms for event in told] == sorted(event.ms for event in told)
     sentences = [msgspec.json.decode(line, type=RecordedEvent).sentence for line in cluster.lines]
-    assert f"{follower} was fenced" in sentences
-    assert f"{follower} was unfenced" in sentences
+    assert f"broker {follower[1:]} was fenced" in sentences
+    assert f"broker {follower[1:]} was unfenced" in sentences
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -208,7 +208,7 @@ def test_an_observer_of_a_real_cluster_sees_a_kill_and_the_way_back() -> None:
             cluster.kill(victim)
             assert seen(NodeDied)
             assert seen(LeadersChanged)
-            assert seen(EventsReported, b"b%d was fenced" % victim, b"after b%d in leader epoch 1" % victim)
+            assert seen(EventsReported, b"broker %d was fenced" % victim, b"after broker %d in leader epoch 1" % victim)
             facts.clear()
             cluster.restart(victim)
-            assert seen(EventsReported, b"b%d was unfenced" % victim)
+            assert seen(EventsReported, b"broker %d was unfenced" % victim)
