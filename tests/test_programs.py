@@ -88,6 +88,7 @@ def test_the_tests_of_the_page_about_testing_pass(tmp_path: Path) -> None:
     assert f"\n{tests} passed" in run_tests(found, tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(importlib.util.find_spec("mypy") is None, reason="mypy is not installed")
 def test_the_programs_have_right_types(tmp_path: Path) -> None:
     for number, recipe in enumerate([*recipes(PAGE), *recipes(TESTING)]):

@@ -322,6 +322,7 @@ def test_what_cannot_be_done_is_refused_in_words(place: Home, words: list[str], 
     assert "Traceback" not in done.err
 
 
+@pytest.mark.long
 def test_single_blows_from_the_command_line_and_healing(place: Home) -> None:
     assert place.barnabas("up", "--detach").code == 0
     try:

@@ -182,6 +182,7 @@ def end_of(expected: dict[str, Any], partition: str) -> int:
 # --- Commands ---
 
 
+@pytest.mark.long
 def test_commands_answer_as_released(stored: Path, cluster: Opened) -> None:
     """The same exit codes, and JSON that has at least the released keys. This stops the cluster and starts it again."""
     released = read(stored / "session.json")
@@ -250,6 +251,7 @@ def test_events_and_their_fields_are_kept(stored: Path) -> None:
 # --- Programs and files ---
 
 
+@pytest.mark.long
 def test_released_recipes_print_what_their_page_says(
     stored: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

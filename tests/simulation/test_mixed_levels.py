@@ -11,6 +11,7 @@ from barnabas.simulation.scenarios.levels import UpgradeStage, an_old_broker_is_
 from barnabas.simulation.scenarios.replication import play
 
 
+@pytest.mark.long
 def test_the_level_waits_for_an_old_broker_that_is_down() -> None:
     assert play(an_old_broker_is_down, 1, UpgradeStage).violations == []
 

@@ -70,6 +70,7 @@ def test_a_cluster_keeps_its_promises_in_a_world_that_nobody_has_seen(place: int
     assert report.violations == [], f"{report.violations[0]}\nagain: {again}"
 
 
+@pytest.mark.long
 def test_votes_that_reach_a_paused_candidate_late_break_no_promise() -> None:
     """Found by seed 164: the candidate leads an old epoch, beside the leader of the newer one, and can commit nothing
     (R6).

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+import pytest
+
 from barnabas.actors.clients.commands import Failure, RemoveRecords
 from barnabas.actors.clients.delete_records import ANSWER_MS, DeletionRequests
 from barnabas.actors.clients.leadership_cache import LeadershipCache
@@ -118,6 +120,7 @@ def test_the_ends_of_all_partitions_lead_to_one_request() -> None:
     assert len(request.partitions) == 1_000
 
 
+@pytest.mark.long
 def test_ten_times_as_many_partitions_cost_about_ten_times_as_much() -> None:
     def delete(partitions: int) -> None:
         scene = Scene(partitions)

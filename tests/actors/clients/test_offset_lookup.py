@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+import pytest
+
 from barnabas.actors.clients.leadership_cache import FetchDue, LeadershipCache
 from barnabas.actors.clients.offset_lookup import LEADERLESS_MS, OffsetLookup, OffsetLookupRequest
 from barnabas.actors.errors import ErrorCode
@@ -101,6 +103,7 @@ def test_who_leads_is_asked_again_while_a_partition_has_no_leader() -> None:
     assert FetchDue() in scene.ctx.timers
 
 
+@pytest.mark.long
 def test_ten_times_as_many_queries_cost_about_ten_times_as_much() -> None:
     def lookup(partitions: int) -> Callable[[], None]:
         scene = Scene(partitions)

@@ -254,6 +254,7 @@ def test_a_plan_from_python_moves_what_it_says(admin: Admin) -> None:
 # --- Brokers come and go
 
 
+@pytest.mark.long
 def test_a_broker_is_added_to_a_running_cluster_takes_its_share_and_another_goes(tmp_path: Path) -> None:
     with home(tmp_path) as place:
         assert place.barnabas("up", "--detach").code == 0

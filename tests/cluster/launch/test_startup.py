@@ -150,6 +150,7 @@ def emptied(node: Path) -> None:
     (node / "metadata" / "quorum-state").write_bytes(b"")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "reason"),
     [

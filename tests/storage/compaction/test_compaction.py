@@ -527,6 +527,7 @@ def test_a_crash_at_any_step_leaves_what_was_there_or_what_was_to_be(power: bool
         assert living(records(keeper.log)) == living(before), seed
 
 
+@pytest.mark.long
 @settings(max_examples=80)
 @given(st.data())
 def test_cleaning_again_and_again_changes_nothing_that_a_reader_ends_with(data: st.DataObject) -> None:

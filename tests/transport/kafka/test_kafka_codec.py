@@ -131,6 +131,7 @@ def subclasses(kind: type) -> list[type]:
     return [kind, *(found for child in type.__subclasses__(kind) for found in subclasses(child))]
 
 
+@pytest.mark.long
 def test_the_generated_files_are_what_the_script_writes() -> None:
     script = ROOT / "tools" / "kafka_messages.py"
     done = subprocess.run([sys.executable, script, "--check"], capture_output=True, text=True, timeout=60, check=False)
