@@ -27,7 +27,7 @@ ROWS = LINK.findall(PAGE)
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "ms": 1, "s": 1000, "min": 60_000}
 SOURCES = {
     str(path.relative_to(ROOT)): path.read_text()
-    for folder in ("storage", "actors", "transport", "client", "cluster", "cli")
+    for folder in ("storage", "actors", "transport", "client", "registry", "cluster", "cli")
     for path in (ROOT / folder).rglob("*.py")
 }
 DEFINITION = re.compile(

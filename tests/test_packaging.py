@@ -20,7 +20,7 @@ import barnabas
 ROOT = Path(__file__).resolve().parent.parent
 LINKS = ROOT / "src" / "barnabas"
 # each may import those to its left
-LAYERS = ["storage", "actors", "transport", "client", "cluster", "testing", "simulation", "bench", "cli"]
+LAYERS = ["storage", "actors", "transport", "client", "registry", "cluster", "testing", "simulation", "bench", "cli"]
 OUTSIDE = {"src", "tests", "docs", "build", "dist"}  # folders of the repository that are not part of the package
 
 pytestmark = pytest.mark.xdist_group("packaging")  # one worker parses each file once
