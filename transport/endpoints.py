@@ -1,10 +1,11 @@
-"""Splits endpoints into a host and a port, and finds out whether a port is in use."""
+"""Splits endpoints into a host and a port, finds out whether a port is in use, and binds ports."""
 
 from __future__ import annotations
 
 import errno
 import socket
 import sys
+from contextlib import ExitStack
 
 EVERY_INTERFACE = "*"  # in place of a host
 
@@ -35,3 +36,40 @@ def is_bound(host: str, port: int) -> bool:
             except OSError as error:
                 return error.errno == errno.EADDRINUSE
     return False
+
+
+def reserve_port(host: str, port: int) -> socket.socket:
+    """Bind a port without listening. Raises OSError.
+
+    Without SO_REUSEADDR no other program can bind the port meanwhile. But connections of an earlier start block such a
+    bind for a minute, so the second try has the option.
+    """
+    family = socket.AF_INET6 if ":" in host or (host == EVERY_INTERFACE and _has_dual_stack()) else socket.AF_INET
+    try:
+        return _bound(family, host, port, reuse=False)
+    except OSError as error:
+        if error.errno != errno.EADDRINUSE:
+            raise
+    if BINDS_BESIDE_WILDCARD:
+        _bound(family, "", port, reuse=True).close()
+    return _bound(family, host, port, reuse=True)
+
+
+def _has_dual_stack() -> bool:
+    """Whether one socket can serve both address families."""
+    try:
+        _bound(socket.AF_INET6, EVERY_INTERFACE, 0, reuse=False).close()
+    except OSError:
+        return False
+    return True
+
+
+def _bound(family: socket.AddressFamily, host: str, port: int, *, reuse: bool) -> socket.socket:
+    with ExitStack() as failure:
+        bound = failure.enter_context(socket.socket(family))
+        bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuse)
+        if family == socket.AF_INET6:
+            bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, host != EVERY_INTERFACE)
+        bound.bind(("" if host == EVERY_INTERFACE else host, port))
+        failure.pop_all()
+    return bound

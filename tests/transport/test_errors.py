@@ -17,7 +17,7 @@ def test_only_a_port_in_use_is_blamed_on_another_program(monkeypatch, number, ad
     def refuse(*_):
         raise OSError(number, os.strerror(number))
 
-    monkeypatch.setattr("barnabas.transport.kafka.socket_listener._reserve", refuse)
+    monkeypatch.setattr("barnabas.transport.kafka.socket_listener.reserve_port", refuse)
     with pytest.raises(ClusterRefused, match=advice) as caught:
         Cluster(1, isolation="thread").start()
     assert "stop what listens" not in str(caught.value)

@@ -10,10 +10,10 @@ import asyncio
 import errno
 import socket
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from typing import cast
 
-from ..endpoints import BINDS_BESIDE_WILDCARD, EVERY_INTERFACE
+from ..endpoints import reserve_port
 from ..errors import PortTaken, TransportError
 from .connection import Connection
 from .limits import WRITE_AHEAD, Limits
@@ -58,7 +58,7 @@ class SocketListener(KafkaListener):
         self.start(loop, ready)
         host, _, port = self.address.rpartition(":")
         try:
-            self._socket = _reserve(host.strip("[]"), int(port))
+            self._socket = reserve_port(host.strip("[]"), int(port))
         except OSError as error:
             raise self._explained(error) from None
         self.address = f"{host}:{self._socket.getsockname()[1]}"
@@ -103,43 +103,6 @@ class SocketListener(KafkaListener):
     def _explained(self, error: OSError) -> TransportError:
         sentence = f"cannot listen for Kafka clients at {self.address}: {(error.strerror or str(error)).lower()}"
         return PortTaken(sentence, self.address) if error.errno == errno.EADDRINUSE else TransportError(sentence)
-
-
-def _reserve(host: str, port: int) -> socket.socket:
-    """Bind a port without listening. Raises OSError.
-
-    Without SO_REUSEADDR no other program can bind the port meanwhile. But connections of an earlier start block such a
-    bind for a minute, so the second try has the option.
-    """
-    family = socket.AF_INET6 if ":" in host or (host == EVERY_INTERFACE and _has_dual_stack()) else socket.AF_INET
-    try:
-        return _bound(family, host, port, reuse=False)
-    except OSError as error:
-        if error.errno != errno.EADDRINUSE:
-            raise
-    if BINDS_BESIDE_WILDCARD:
-        _bound(family, "", port, reuse=True).close()
-    return _bound(family, host, port, reuse=True)
-
-
-def _has_dual_stack() -> bool:
-    """Whether one socket can serve both address families."""
-    try:
-        _bound(socket.AF_INET6, EVERY_INTERFACE, 0, reuse=False).close()
-    except OSError:
-        return False
-    return True
-
-
-def _bound(family: socket.AddressFamily, host: str, port: int, *, reuse: bool) -> socket.socket:
-    with ExitStack() as failure:
-        bound = failure.enter_context(socket.socket(family))
-        bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuse)
-        if family == socket.AF_INET6:
-            bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, host != EVERY_INTERFACE)
-        bound.bind(("" if host == EVERY_INTERFACE else host, port))
-        failure.pop_all()
-    return bound
 
 
 class _SocketProtocol(asyncio.BufferedProtocol):

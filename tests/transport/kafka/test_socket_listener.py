@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from barnabas.transport import endpoints
 from barnabas.transport.kafka import dispatcher, socket_listener
 from barnabas.transport.kafka.connection import Connection
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
@@ -21,7 +22,7 @@ def test_a_broker_that_does_not_serve_yet_refuses_clients_and_keeps_its_port():
         with pytest.raises(ConnectionRefusedError):
             place.client()
         with pytest.raises(OSError, match="in use"):
-            socket_listener._reserve("127.0.0.1", int(place.listener.address.split(":")[1]))
+            endpoints.reserve_port("127.0.0.1", int(place.listener.address.split(":")[1]))
         broker.serving = True
         place.turn()
         assert place.serves()
@@ -31,7 +32,7 @@ def test_the_connections_of_an_earlier_start_do_not_block_the_port():
     with opened() as place, place.client() as client:
         client.send(b"GET /")  # the broker closes first, so its side of the connection stays for a minute
         assert client.is_closed()
-    socket_listener._reserve("127.0.0.1", int(place.listener.address.split(":")[1])).close()
+    endpoints.reserve_port("127.0.0.1", int(place.listener.address.split(":")[1])).close()
 
 
 def test_a_port_is_taken_if_the_system_would_bind_it_beside_a_wildcard(monkeypatch):
@@ -41,10 +42,10 @@ def test_a_port_is_taken_if_the_system_would_bind_it_beside_a_wildcard(monkeypat
             raise OSError(errno.EADDRINUSE, "Address already in use")
         return socket.socket()
 
-    monkeypatch.setattr(socket_listener, "_bound", as_on_macos)
-    monkeypatch.setattr(socket_listener, "BINDS_BESIDE_WILDCARD", True)
+    monkeypatch.setattr(endpoints, "_bound", as_on_macos)
+    monkeypatch.setattr(endpoints, "BINDS_BESIDE_WILDCARD", True)
     with pytest.raises(OSError, match="in use"):
-        socket_listener._reserve("127.0.0.1", 9092)
+        endpoints.reserve_port("127.0.0.1", 9092)
 
 
 def test_all_interfaces_mean_both_address_families():

@@ -1,0 +1,232 @@
+"""The HTTP server on real sockets. After each bad client, a good one must get its answer."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from contextlib import suppress
+
+import pytest
+
+from barnabas.transport import http_server
+from barnabas.transport.errors import PortTaken
+from barnabas.transport.http_server import MAX_CONNECTIONS, MAX_HEAD, MAX_HELD, HttpServer, Request, Response
+from support.limits import allow_descriptors, at_limit
+
+BODY = 4 << 20
+LARGE = bytes(16 << 20)
+
+
+def request(target="/", body=b"", method="POST", more=""):
+    return f"{method} {target} HTTP/1.1\r\nHost: h\r\nContent-Length: {len(body)}\r\n{more}\r\n".encode() + body
+
+
+class Client:
+    def __init__(self, reader, writer):
+        self.reader, self.writer = reader, writer
+
+    async def response(self):
+        head = await self.reader.readuntil(b"\r\n\r\n")
+        length = int(head.partition(b"Content-Length: ")[2].partition(b"\r")[0] or 0)
+        return int(head.split()[1]), await self.reader.readexactly(length)
+
+    async def ask(self, data):
+        self.writer.write(data)
+        return await self.response()
+
+    async def rest(self):
+        with suppress(ConnectionError):
+            return await self.reader.read()
+        return b""
+
+
+class Scene:
+    def __init__(self):
+        self.logged, self.handled, self.clients = [], [], []
+        self.release = asyncio.Event()
+        self.server = HttpServer(self.handle, self.refusal, BODY, self.logged.append)
+
+    def refusal(self, status, sentence):
+        return Response(status, sentence.encode(), "text/plain")
+
+    async def handle(self, asked: Request):
+        self.handled.append(asked.target)
+        if asked.target == "/bug":
+            raise KeyError("a bug")
+        if asked.target == "/wait":
+            await self.release.wait()
+        said = f"{asked.method} {asked.target} {len(asked.body)}".encode()
+        return Response(200, LARGE if asked.target == "/large" else said, "text/plain")
+
+    async def client(self, data=b""):
+        client = Client(*await asyncio.open_connection("127.0.0.1", int(self.server.address.split(":")[1])))
+        self.clients.append(client)
+        client.writer.write(data)
+        return client
+
+    async def serves(self):
+        assert await (await self.client()).ask(request("/good", b"abc")) == (200, b"POST /good 3")
+
+
+async def until(condition):
+    while not condition():  # noqa: ASYNC110  # the server has no event for its counters
+        await asyncio.sleep(0.001)
+
+
+def play(script):
+    async def run():
+        scene, escaped = Scene(), []
+        asyncio.get_running_loop().set_exception_handler(lambda _, context: escaped.append(context))
+        scene.server.bind("127.0.0.1:0")
+        await scene.server.start()
+        try:
+            async with asyncio.timeout(60):
+                await script(scene)
+                await scene.serves()
+                scene.release.set()
+                for client in scene.clients:
+                    client.writer.transport.abort()
+                await until(lambda: not scene.server.connections)
+            assert (scene.server.held, scene.server.waiting, escaped) == (0, {}, [])
+        finally:
+            scene.server.close()
+
+    asyncio.run(run())
+
+
+def test_one_connection_serves_requests_of_every_usual_form():
+    async def script(scene):
+        client = await scene.client()
+        assert await client.ask(request("/a%2Fb?c=d", method="GET")) == (200, b"GET /a%2Fb?c=d 0")
+        assert await client.ask(request(body=bytes(BODY))) == (200, b"POST / %d" % BODY)
+        assert await client.ask(request("/large")) == (200, LARGE)
+        chunked = b"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n"
+        assert await client.ask(chunked) == (200, b"PUT / 3")
+        assert await client.ask(request(body=b"ab", more="Expect: 100-continue\r\n")[:-2]) == (100, b"")
+        assert await client.ask(b"ab") == (200, b"POST / 2")
+        assert await client.ask(request(more="Connection: Upgrade\r\nUpgrade: h2c\r\n")) == (200, b"POST / 0")
+        client.writer.write(request(method="HEAD", more="Connection: close\r\n"))
+        assert (await client.rest()).endswith(b"Content-Length: 8\r\nConnection: close\r\n\r\n")
+        old = await scene.client(b"GET / HTTP/1.0\r\n\r\n")
+        old.writer.write_eof()
+        assert (await old.rest()).endswith(b"GET / 0")
+
+    play(script)
+
+
+@pytest.mark.parametrize(
+    ("data", "status"),
+    [
+        (b"\x16\x03\x01\x02\x00\x01", 400),  # TLS
+        (b"hello\r\n\r\n", 400),
+        (b"GET / HTTP/1.1\r\n\r\n", 400),
+        (b"GET /\xff HTTP/1.1\r\nHost: h\r\n\r\n", 400),
+        (b"POST / HTTP/1.1\r\nHost: h\r\nContent-Length: -1\r\n\r\n", 400),
+        (b"POST / HTTP/1.1\r\nHost: h\r\nContent-Length: " + b"9" * 5000 + b"\r\n\r\n", 400),
+        (b"POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: gzip\r\n\r\n", 501),
+        (b"POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n", 400),
+        (b"POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 99999999999\r\n\r\n", 413),
+        (request(body=bytes(BODY + 1)), 413),
+        (b"POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nfffffff\r\n" + bytes(BODY + 1), 413),
+    ],
+    ids=lambda value: repr(value)[-40:],
+)
+def test_a_broken_or_oversized_request_is_refused_with_a_sentence(data, status):
+    async def script(scene):
+        client = await scene.client(data)
+        found, sentence = await client.response()
+        assert (found, sentence[:4], await client.rest(), scene.handled) == (status, b"The ", b"", [])
+
+    play(script)
+
+
+@at_limit("http_server.MAX_HEAD", memory_mib=64)
+def test_a_long_head_is_refused_whether_it_ends_or_not():
+    async def script(scene):
+        assert (await (await scene.client()).ask(request("/" + "a" * (MAX_HEAD - 100))))[0] == 200
+        for data in request("/" + "a" * MAX_HEAD), request(more="a: b\r\n" * MAX_HEAD), b"G" * (4 << 20):
+            assert (await (await scene.client()).ask(data))[0] == 431
+
+    play(script)
+
+
+def test_a_pipelining_client_gets_one_answer_and_is_told_to_send_the_rest_again():
+    async def script(scene):
+        answers = await (await scene.client(request() * 100_000)).rest()
+        assert (answers.count(b"HTTP/1.1 200"), b"Connection: close" in answers, scene.handled) == (1, True, ["/"])
+
+    with at_limit(memory_mib=64):
+        play(script)
+
+
+@at_limit("http_server.MAX_TRANSFER_MS", "http_server.MAX_IDLE_MS", memory_mib=128)
+def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(monkeypatch):
+    async def script(scene):
+        patient = await scene.client(request("/wait"))
+        await until(lambda: scene.handled)
+        with monkeypatch.context() as patch:
+            patch.setattr(http_server, "MAX_TRANSFER_MS", 30)
+            dripping, deaf = await scene.client(b"GET /"), await scene.client(request("/large"))
+            answer = asyncio.create_task(dripping.response())
+            while not answer.done():
+                dripping.writer.write(b"a")
+                await asyncio.wait([answer], timeout=0.005)
+            assert answer.result()[0] == 408
+            assert (await (await scene.client()).ask(request(body=b"abc")[:-1]))[0] == 408
+            await until(lambda: "/large" in scene.handled and scene.server.held == 0)
+            assert len(await deaf.rest()) < len(LARGE)
+            patch.setattr(http_server, "MAX_IDLE_MS", 30)
+            assert await (await scene.client()).rest() == b""
+        scene.release.set()
+        assert await patient.response() == (200, b"POST /wait 0")
+
+    play(script)
+
+
+@at_limit("http_server.MAX_CONNECTIONS", memory_mib=64)
+def test_a_new_client_takes_the_place_of_the_slowest():
+    async def script(scene):
+        busy = await scene.client(request("/wait"))
+        slow = [await scene.client(b"GET /") for _ in range(MAX_CONNECTIONS - 1)]
+        await scene.serves()
+        assert (await slow[0].response())[0] == 503
+        assert len(scene.server.connections) == MAX_CONNECTIONS
+        assert await slow[1].ask(b" HTTP/1.1\r\nHost: h\r\n\r\n") == (200, b"GET / 0")
+        scene.release.set()
+        assert (await busy.response())[0] == 200
+
+    allow_descriptors(1024)
+    play(script)
+
+
+@at_limit("http_server.MAX_HELD", memory_mib=192)
+def test_unfinished_bodies_and_unread_responses_share_a_budget():
+    async def script(scene):
+        unfinished = request(body=bytes(BODY))[:-1]
+        for _ in range(MAX_HELD // BODY + 2):
+            await (await scene.client(unfinished)).writer.drain()
+        assert (await scene.clients[0].response())[0] == 503
+        for count in range(1, 13):
+            await scene.client(request("/large"))
+            await until(lambda count=count: len(scene.handled) == count)
+            assert scene.server.held <= MAX_HELD
+
+    play(script)
+
+
+def test_a_failed_handler_costs_one_request():
+    async def script(scene):
+        client = await scene.client()
+        assert (await client.ask(request("/bug")))[0] == 500
+        assert "KeyError: 'a bug'" in scene.logged[0]
+        assert (await client.ask(request()))[0] == 200
+        (await scene.client(request("/wait"))).writer.close()
+
+    play(script)
+
+
+def test_a_taken_port_is_named():
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        address = f"127.0.0.1:{other.getsockname()[1]}"
+        with pytest.raises(PortTaken, match=f"cannot listen for HTTP at {address}: address already in use"):
+            Scene().server.bind(address)
