@@ -23,6 +23,7 @@ from .addresses import Endpoint, parse_address
 from .rules import problems
 from .settings import (
     KAFKA_PORT,
+    REGISTRY_PORT,
     Actor,
     BrokerSettings,
     ClusterConfig,
@@ -126,7 +127,7 @@ def local(brokers: int = 3, *, data: str = "barnabas-data", name: str = "barnaba
 
 
 def _completed(config: ClusterConfig, document: dict[str, object]) -> ClusterConfig:
-    """Write addresses and paths in their full form. Missing broadcast and Kafka addresses get their node's host."""
+    """Write addresses and paths in their full form. Other addresses that are missing get their node's host."""
     tables = document["node"]
     assert isinstance(tables, list)
     nodes: list[NodeConfig] = []
@@ -138,6 +139,9 @@ def _completed(config: ClusterConfig, document: dict[str, object]) -> ClusterCon
             broadcast = Endpoint(address.host, 0)
         if address is not None and node.is_broker and "kafka" not in table:
             kafka = Endpoint(address.host, 0 if address.is_loopback else KAFKA_PORT)
+        http = parse_address(node.http)
+        if address is not None and node.is_registry and "http" not in table:
+            http = Endpoint(address.host, 0 if address.is_loopback else REGISTRY_PORT)
         nodes.append(
             replace(
                 node,
@@ -145,6 +149,7 @@ def _completed(config: ClusterConfig, document: dict[str, object]) -> ClusterCon
                 broadcast=node.broadcast if broadcast is None else str(broadcast),
                 kafka=node.kafka if kafka is None else kafka.plain,  # Kafka clients write addresses without a scheme
                 advertised=node.advertised if advertised is None else advertised.plain,
+                http=node.http if http is None else http.plain,
                 data=node.data and expand_home(node.data),
             )
         )
@@ -176,6 +181,6 @@ def _add_hosts(node: object) -> None:
     if not isinstance(node, dict):
         return
     address = parse_address(str(node.get("address")))
-    for key in ("address", "broadcast", "kafka"):
+    for key in ("address", "broadcast", "kafka", "http"):
         if re.fullmatch(r"[0-9]{1,5}", str(node.get(key))):
             node[key] = f"{'127.0.0.1' if address is None else address.host}:{node[key]}"

@@ -12,7 +12,7 @@ from .addresses import Endpoint
 from .broker_configs import FIELDS, applied
 from .loading import configs_as_text
 from .rules import problems
-from .settings import ClusterConfig, Topic
+from .settings import ClusterConfig, NodeConfig, Topic
 from .toml_files import ConfigError, convert_table
 
 Topics = Mapping[str, int | Mapping[str, object]] | Sequence[str]
@@ -71,6 +71,17 @@ def with_kafka_ports(config: ClusterConfig, first: int) -> ClusterConfig:
             node = replace(node, kafka=Endpoint((node.kafka_endpoint or node.endpoint).host, port).plain)
         nodes.append(node)
     return _checked(replace(config, nodes=tuple(nodes)))
+
+
+def with_registry(config: ClusterConfig, port: int | None = None) -> ClusterConfig:
+    """Add a schema registry with the next node id, unless the cluster has one. `port` replaces its port."""
+    node = config.registry or NodeConfig(id=max(node.id for node in config.nodes) + 1, actors=("registry",))
+    if port is not None:
+        if not 0 < port < 65536:
+            raise ConfigError(f"the registry would get the port {port}, expected a port from 1 to 65535.")
+        node = replace(node, http=f"{node.http.rpartition(':')[0]}:{port}")
+    nodes = {each.id: each for each in (*config.nodes, node)}
+    return _checked(replace(config, nodes=tuple(nodes.values())))
 
 
 def for_chaos(config: ClusterConfig) -> ClusterConfig:

@@ -17,6 +17,7 @@ RECORD_OVERHEAD = 256  # bytes of a batch beside the value of a workload's recor
 def problems(config: ClusterConfig) -> Iterator[Problem]:
     yield from _addresses(config)
     yield from _identities(config)
+    yield from _registry(config)
     yield from _places(config)
     yield from _advertised(config)
     yield from _workloads(config)
@@ -52,6 +53,22 @@ def _identities(config: ClusterConfig) -> Iterator[Problem]:
                 yield Problem(("node", index, "actors"), text)
 
 
+def _registry(config: ClusterConfig) -> Iterator[Problem]:
+    first: KeyPath | None = None
+    for index, node in enumerate(config.nodes):
+        path: KeyPath = ("node", index, "actors")
+        if not node.is_registry:
+            if node.http != FREE_KAFKA_PORT:
+                text = '[[node]] has `http`, expected `actors = ["registry"]` with it'
+                yield Problem(("node", index, "http"), text)
+        elif len(node.actors) > 1:
+            yield Problem(path, "`actors` in [[node]] has a registry beside another actor, expected a node for each")
+        elif first is not None:
+            yield Problem(path, "`actors` in [[node]] has a registry as on line {other}, expected at most one", first)
+        else:
+            first = path
+
+
 def _places(config: ClusterConfig) -> Iterator[Problem]:
     ports: dict[tuple[str, int], KeyPath] = {}
     directories: dict[str, KeyPath] = {}
@@ -59,12 +76,13 @@ def _places(config: ClusterConfig) -> Iterator[Problem]:
         endpoints = {"address": node.endpoint, "broadcast": node.broadcast_endpoint}
         if node.kafka_endpoint is not None:
             endpoints["kafka"] = node.kafka_endpoint
+        if node.http_endpoint is not None:
+            endpoints["http"] = node.http_endpoint
         for key, endpoint in endpoints.items():
             path: KeyPath = ("node", index, key)
-            shown = endpoint.plain if key == "kafka" else str(endpoint)
-            yield from _reachability(
-                path, shown, endpoint, config.cluster.insecure, told=key == "kafka" and node.advertised is not None
-            )
+            shown = endpoint.plain if key in ("kafka", "http") else str(endpoint)
+            told = key == "http" or (key == "kafka" and node.advertised is not None)
+            yield from _reachability(path, shown, endpoint, config.cluster.insecure, told=told)
             if endpoint.port != 0 and endpoint.place in ports:
                 text = f"`{key}` in [[node]] is {shown} as on line {{other}}, expected a different port"
                 yield Problem(path, text, ports[endpoint.place])
@@ -100,7 +118,7 @@ def _advertised(config: ClusterConfig) -> Iterator[Problem]:
 
 
 def _reachability(path: KeyPath, shown: str, endpoint: Endpoint, insecure: bool, *, told: bool) -> Iterator[Problem]:
-    """Check an address that other machines may reach. `told` means that clients connect to an advertised address."""
+    """Check an address that other machines may reach. `told` means that clients learn another address."""
     key = path[-1]
     if endpoint.is_loopback:
         return
@@ -129,13 +147,13 @@ def _reachability(path: KeyPath, shown: str, endpoint: Endpoint, insecure: bool,
 
 def _workloads(config: ClusterConfig) -> Iterator[Problem]:
     for index, node in enumerate(config.nodes):
-        if node.is_client and len(node.actors) > 1:
+        if node.has_workload and len(node.actors) > 1:
             text = "`actors` in [[node]] has a producer or consumer beside another actor, expected a node for each"
             yield Problem(("node", index, "actors"), text)
         if node.workload is None:
             continue
         path = ("node", index, "workload")
-        if not node.is_client:
+        if not node.has_workload:
             yield Problem(path, '[[node]] has a `workload`, expected `actors = ["producer"]` or `["consumer"]` with it')
         for key in ("group",) if "producer" in node.actors else ("size", "keys", "acks", "idempotent"):
             if getattr(node.workload, key) != getattr(Workload(), key):
@@ -255,7 +273,7 @@ def _first_given(config: ClusterConfig, *keys: str) -> str:
 
 
 def _listening(node: NodeConfig) -> tuple[tuple[str, str], ...]:
-    listening = ("address", node.address), ("broadcast", node.broadcast)
+    listening = ("address", node.address), ("broadcast", node.broadcast), ("http", node.http)
     advertised = () if node.advertised is None else (("advertised", node.advertised),)
     return (
         (*listening, *advertised) if node.kafka == NO_KAFKA_PORT else (*listening, ("kafka", node.kafka), *advertised)

@@ -21,11 +21,12 @@ DAY_MS = 24 * 60 * 60 * 1000
 FREE_PORT = "tcp://127.0.0.1:0"
 FREE_KAFKA_PORT = "127.0.0.1:0"
 KAFKA_PORT = 9092  # Kafka's usual port: the default for brokers that other machines can reach
+REGISTRY_PORT = 8081  # the same for a schema registry
 CONNECTIONS = 1_000_000  # of one broker, at most: it has no more file descriptors
 NO_KAFKA_PORT = "none"  # in place of an address: the broker does not serve Kafka clients
 
 Durability = Literal["fsync", "os"]
-Actor = Literal["controller", "broker", "producer", "consumer"]
+Actor = Literal["controller", "broker", "producer", "consumer", "registry"]
 Restart = Literal["never", "always"]
 LinkKind = Literal["direct", "proxied"]
 Faults = Literal["refused", "allowed"]
@@ -55,7 +56,8 @@ Actors = Annotated[
     tuple[Actor, ...],
     Meta(
         min_length=1,
-        description='an array of "controller" and "broker", at least one of them, or ["producer"] or ["consumer"]',
+        description='an array of "controller" and "broker", at least one of them, or ["producer"], ["consumer"] or '
+        '["registry"]',
     ),
 ]
 TopicName = Annotated[
@@ -176,10 +178,20 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
     rack: Text | None = None  # the controller spreads replicas over racks; None means unknown
     restart: Restart | None = None  # None means the value in [cluster]
     workload: Workload | None = None  # of a producer or consumer; None means the defaults
+    http: Text = FREE_KAFKA_PORT  # HOST:PORT for the clients of a schema registry; port 0 means a free port
 
     @property
     def is_client(self) -> bool:
+        """Whether the node uses the cluster as an application does: a producer, a consumer or a schema registry."""
+        return self.has_workload or self.is_registry
+
+    @property
+    def has_workload(self) -> bool:
         return "producer" in self.actors or "consumer" in self.actors
+
+    @property
+    def is_registry(self) -> bool:
+        return "registry" in self.actors
 
     @property
     def is_controller(self) -> bool:
@@ -203,17 +215,21 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
         return _endpoint(self.kafka) if self.is_broker and self.kafka != NO_KAFKA_PORT else None
 
     @property
+    def http_endpoint(self) -> Endpoint | None:
+        """The address of the schema registry, or None if this node is not one."""
+        return _endpoint(self.http) if self.is_registry else None
+
+    @property
     def endpoints(self) -> tuple[Endpoint, ...]:
-        """All addresses at which this node listens: for nodes and clients, for its broadcast, and for Kafka clients."""
-        kafka = self.kafka_endpoint
-        return (self.endpoint, self.broadcast_endpoint, *(() if kafka is None else (kafka,)))
+        """All addresses at which this node listens: for nodes and clients, for its broadcast, and for Kafka or HTTP."""
+        third = self.kafka_endpoint or self.http_endpoint
+        return (self.endpoint, self.broadcast_endpoint, *(() if third is None else (third,)))
 
     def listening_at(self, endpoints: Iterable[Endpoint]) -> "NodeConfig":
         """Return the same node with other `endpoints`, in the order of the property."""
-        address, broadcast, *kafka = endpoints
-        return replace(
-            self, address=str(address), broadcast=str(broadcast), kafka=kafka[0].plain if kafka else self.kafka
-        )
+        address, broadcast, *third = endpoints
+        plain = {"http" if self.is_registry else "kafka": endpoint.plain for endpoint in third}
+        return replace(self, address=str(address), broadcast=str(broadcast), **plain)
 
     @property
     def kafka_advertised(self) -> str | None:
@@ -249,8 +265,13 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
         return tuple(node for node in self.nodes if node.is_broker)
 
     @property
+    def registry(self) -> NodeConfig | None:
+        """The node of the schema registry, or None if the cluster has none."""
+        return next((node for node in self.nodes if node.is_registry), None)
+
+    @property
     def client_ids(self) -> tuple[int, ...]:
-        """The ids of the nodes that are producers or consumers."""
+        """The ids of the nodes that are producers, consumers or the schema registry."""
         return tuple(node.id for node in self.nodes if node.is_client)
 
     @property

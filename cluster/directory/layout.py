@@ -81,6 +81,14 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         places = [node.kafka_advertised for node in self.config.brokers]
         return ",".join(place for place in places if place is not None)
 
+    @property
+    def registry(self) -> str | None:
+        """The URL of the schema registry. None if the cluster has none, or if only another machine knows its port."""
+        node = self.config.registry
+        if node is None or (http := node.http_endpoint) is None or http.port == 0:
+            return None
+        return f"http://{node.endpoint.host if http.is_wildcard else http.host}:{http.port}"
+
     def is_here(self, node: int) -> bool:
         """Whether the node has its data on this machine."""
         return self.here is None or node in self.here
@@ -136,6 +144,9 @@ def write_formatted(formatted: FormattedCluster) -> None:
     content["like"] = content["config"]["cluster"].pop("like")
     content["broker_configs"] = content["config"]["broker"].pop("given")
     content["topics"] = content["config"].pop("topic")
+    for node in content["config"]["node"]:
+        if "registry" not in node["actors"]:
+            del node["http"]  # release 0.2.0 refuses the key
     data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)
 
