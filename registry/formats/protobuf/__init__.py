@@ -1,0 +1,91 @@
+"""Protobuf schemas, as .proto text or as a FileDescriptorProto in base64.
+
+Both forms become a descriptor, and the text of a schema is printed from that. So both forms of a schema have the same
+text, and comments are no part of it.
+"""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Sequence
+from functools import cached_property
+
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
+from google.protobuf.descriptor_pool import DescriptorPool
+from google.protobuf.message import DecodeError
+
+from ..schema import InvalidSchema, Schema, Source
+from .compatibility import problems_reading
+from .compiler import File, compile_schema
+from .payloads import Payloads, message_indexes
+from .printer import print_file
+
+_BASE64 = re.compile(r"[A-Za-z0-9+/=\s]*")  # each statement of .proto text has a semicolon or braces
+
+
+def parse(text: str, references: Sequence[Source] = ()) -> Schema:
+    imports = {reference.name: _read(reference.text) for reference in references}
+    schema = ProtobufSchema(compile_schema(_read(text), imports))
+    if schema.text == text:
+        return schema
+    # The registry stores the printed text. A descriptor can say things that no text can, so compile that text too.
+    try:
+        stored = ProtobufSchema(compile_schema(schema.text, imports))
+    except InvalidSchema as error:
+        raise InvalidSchema(f"The schema is not valid when it is printed as text. {error}") from None
+    if stored.messages != schema.messages:
+        raise InvalidSchema("No .proto text has the messages and groups of this descriptor in their order.")
+    return stored
+
+
+def _read(text: str) -> File:
+    if not text.strip():
+        raise InvalidSchema("The schema is empty.")
+    if not _BASE64.fullmatch(text):
+        if re.search(r"[\ud800-\udfff]", text):
+            raise InvalidSchema("The schema is not valid Unicode.")
+        return text
+    try:
+        file = FileDescriptorProto.FromString(base64.b64decode("".join(text.split()), validate=True))
+    except (ValueError, DecodeError):
+        raise InvalidSchema("The schema is neither .proto text nor a FileDescriptorProto in base64.") from None
+    file.ClearField("source_code_info")
+    if not file.ListFields():
+        raise InvalidSchema("The schema is base64, but has no field of a FileDescriptorProto.")
+    return file
+
+
+class ProtobufSchema:
+    def __init__(self, files: Sequence[FileDescriptorProto]):
+        """`files` is a result of `compile_schema`."""
+        self._proto = files[-1]
+        self._pool = DescriptorPool()
+        try:
+            for file in files:
+                self._file = self._pool.AddSerializedFile(file.SerializeToString())
+            self.text = print_file(self._proto, self._pool)
+        except (TypeError, DecodeError, RecursionError) as error:
+            raise InvalidSchema(f"The Protobuf library cannot load the schema: {error!s:.500}.") from None
+        self.messages = message_indexes(self._proto)
+
+    @cached_property
+    def normalized(self) -> str:
+        return print_file(self._proto, self._pool, normalize=True)
+
+    def formatted(self, name: str) -> str:
+        return base64.b64encode(self._proto.SerializeToString()).decode() if name == "serialized" else self.text
+
+    def problems_reading(self, writer: Schema) -> list[str]:
+        assert isinstance(writer, ProtobufSchema)
+        return problems_reading(self._file, writer._file)
+
+    @cached_property
+    def _payloads(self) -> Payloads:
+        return Payloads(self._file, self.messages)
+
+    def encode(self, document: bytes) -> bytes:
+        return self._payloads.encode(document)
+
+    def decode(self, payload: bytes) -> bytes:
+        return self._payloads.decode(payload)

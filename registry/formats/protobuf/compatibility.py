@@ -1,0 +1,147 @@
+"""Decides whether a reader's schema can read the records of a writer's schema.
+
+The rules are those of Protobuf's language guide for updating a message. Where the guide allows a change only under a
+condition that a schema cannot show, Confluent's documented rules decide. Fields match by number, messages by name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+
+from google.protobuf.descriptor import Descriptor, FieldDescriptor, FileDescriptor
+from google.protobuf.descriptor_pb2 import FieldDescriptorProto
+
+MAX_PROBLEMS = 50  # nobody reads more, and each sentence may hold long names
+
+_KINDS = {int(number): name.removeprefix("TYPE_").lower() for name, number in FieldDescriptorProto.Type.items()}
+_ENCODINGS = dict.fromkeys(("uint32", "int64", "uint64", "bool", "enum"), "int32") | {
+    "sint64": "sint32",
+    "sfixed32": "fixed32",
+    "sfixed64": "fixed64",
+    "bytes": "string",
+}
+"""The types that have the same encoding as another type."""
+
+Fields = dict[int, FieldDescriptor]
+
+
+def problems_reading(reader: FileDescriptor, writer: FileDescriptor) -> list[str]:
+    return list(islice(_compare_files(reader, writer), MAX_PROBLEMS))
+
+
+def _compare_files(reader: FileDescriptor, writer: FileDescriptor) -> Iterator[str]:
+    if reader.package != writer.package:
+        yield f"The package is '{reader.package}' for the reader and '{writer.package}' for the writer: it must stay."
+        return
+    readable = {message.full_name: message for message in _messages(reader.message_types_by_name.values())}
+    grouped = {
+        field.message_type.full_name
+        for message in _messages(writer.message_types_by_name.values())
+        for field in message.fields
+        if field.message_type and field.type == field.TYPE_GROUP and field.message_type.name.lower() == field.name
+    }
+    pairs = []
+    for message in _messages(writer.message_types_by_name.values()):
+        if message.full_name in readable:
+            pairs.append((readable[message.full_name], message))
+        elif message.full_name not in grouped:
+            yield f"The reader lacks the message {message.full_name}: a record may be of any message of the writer."
+    seen = {(ours.full_name, theirs.full_name) for ours, theirs in pairs}
+    for ours, theirs in pairs:  # grows by the entries of maps and by imported messages
+        read, written = _fields(ours), _fields(theirs)
+        yield from _compare_required(read, written)
+        yield from _compare_oneofs(read, written)
+        for number in sorted(read.keys() & written.keys()):
+            inner, other = read[number].message_type, written[number].message_type
+            if problem := _compare_types(read[number], written[number]):
+                yield problem
+            elif inner and other and (inner.full_name, other.full_name) not in seen:
+                seen.add((inner.full_name, other.full_name))
+                pairs.append((inner, other))
+
+
+def _messages(messages: Iterable[Descriptor]) -> Iterator[Descriptor]:
+    for message in messages:
+        if not _is_map_entry(message):
+            yield message
+            yield from _messages(message.nested_types)
+
+
+def _is_map_entry(message: Descriptor) -> bool:
+    return bool(message.GetOptions().map_entry)
+
+
+def _fields(message: Descriptor) -> Fields:
+    extensions = message.file.pool.FindAllExtensions(message) if message.extension_ranges else ()
+    return {field.number: field for field in (*message.fields, *extensions)}
+
+
+def _named(field: FieldDescriptor) -> str:
+    return f"{field.full_name} (number {field.number})"
+
+
+def _encoding(field: FieldDescriptor) -> str:
+    return _ENCODINGS.get(_KINDS[field.type], _KINDS[field.type])
+
+
+def _same_message(ours: Descriptor, theirs: Descriptor) -> bool:
+    """A map is a repeated message of a key and a value, whose name follows that of the field and means nothing."""
+    if _is_map_entry(ours) or _is_map_entry(theirs):
+        return all(len(each.fields) == 2 and not each.extension_ranges for each in (ours, theirs))
+    return ours.full_name == theirs.full_name
+
+
+def _compare_types(read: FieldDescriptor, written: FieldDescriptor) -> str | None:
+    field = f"The field {_named(read)}"
+    if _encoding(read) != _encoding(written):
+        return (
+            f"{field} is {_KINDS[read.type]} for the reader and {_KINDS[written.type]} for the writer: "
+            "a type may change only to one with the same encoding."
+        )
+    if (ours := read.message_type) and (theirs := written.message_type) and not _same_message(ours, theirs):
+        return (
+            f"{field} is {ours.full_name} for the reader and {theirs.full_name} for the writer: "
+            "a field must keep its message type."
+        )
+    if read.is_repeated != written.is_repeated and _encoding(read) not in ("string", "message", "group"):
+        return (
+            f"{field} is repeated only for the {'reader' if read.is_repeated else 'writer'}: "
+            "only strings, bytes and messages may change between singular and repeated."
+        )
+    return None
+
+
+def _compare_required(read: Fields, written: Fields) -> Iterator[str]:
+    for number, field in read.items():
+        if field.is_required and not (number in written and written[number].is_required):
+            yield f"The field {_named(field)} is required for the reader, but the writer may leave it out."
+    for number, field in written.items():
+        if field.is_required and number not in read:
+            yield f"The reader lacks the field {_named(field)}: a required field must not be removed."
+
+
+def _oneofs(fields: Fields) -> dict[int, str]:
+    """Return the oneof of each field that shares it with others, or that is not only `optional` in proto3."""
+    return {
+        number: oneof.name
+        for number, field in fields.items()
+        if (oneof := field.containing_oneof) and (len(oneof.fields) > 1 or oneof.name.lstrip("X_") != field.name)
+    }
+
+
+def _compare_oneofs(read: Fields, written: Fields) -> Iterator[str]:
+    ours, theirs = _oneofs(read), _oneofs(written)
+    first_members: dict[str, int] = {}
+    for number, oneof in ours.items():
+        if number in written:
+            first = first_members.setdefault(oneof, number)
+            if first != number and (number not in theirs or theirs[number] != theirs.get(first)):
+                yield (
+                    f"The fields {_named(read[first])} and {_named(read[number])} are in the reader's oneof {oneof}, "
+                    "but the writer may set both: only a single field may move into a oneof, and only into a new one."
+                )
+    kept = set(ours.values()) | {oneof for number, oneof in theirs.items() if number in ours}
+    for number, oneof in theirs.items():
+        if number not in read and oneof in kept:
+            yield f"The reader lacks the field {_named(written[number])}: the oneof {oneof} must not lose a field."
