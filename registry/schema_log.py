@@ -1,0 +1,121 @@
+"""The topic `_schemas`: creates it, follows it, and writes to it. The state changes only by records that were read."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+
+from ..client import AsyncAdmin, AsyncConsumer, AsyncProducer
+from ..client.errors import BarnabasError, OffsetOutOfRange, TopicExists, UnknownTopic
+from . import records
+from .errors import Code, RegistryError
+from .subjects import Subjects
+
+TOPIC = "_schemas"
+RECORD_BYTES = 16 << 20  # JSON may write one character of a schema as six
+CONFIGS = {
+    "cleanup.policy": "compact",
+    "durability": "fsync",
+    "max.message.bytes": str(2 * RECORD_BYTES),
+    "message.timestamp.type": "LogAppendTime",
+    "unclean.leader.election.enable": "false",
+}
+DELIVERY_MS = 30_000
+RETRY_S = 0.05
+PATIENCE_S = 2.0  # for one answer of the cluster
+
+
+class _Unusable(BarnabasError):
+    """The topic exists, but cannot keep schemas, or is not the one that was read."""
+
+
+class SchemaLog:
+    """`subjects` is complete while `loaded` is set. `replication` is for a new topic; -1: the cluster's default."""
+
+    def __init__(self, bootstrap: str, replication: int) -> None:
+        self._bootstrap, self._replication = bootstrap, replication
+        self.subjects = Subjects()
+        self.loaded = asyncio.Event()
+        self.obstacle = ""  # why the topic cannot be read or written; empty if it can
+        self._producer: AsyncProducer | None = None
+        self._position = 0
+        self._progress = asyncio.Event()
+
+    async def follow(self) -> None:
+        """Read the topic until this task is cancelled. If the topic was deleted, begin again."""
+        while True:
+            try:
+                await self._prepare_topic()
+                await self._read()
+            except BarnabasError as error:
+                self.obstacle = str(error)
+            self.loaded.clear()
+            self._progress.set()
+            await asyncio.sleep(RETRY_S)
+
+    async def _prepare_topic(self) -> None:
+        async with AsyncAdmin(self._bootstrap) as admin:
+            try:
+                [topic] = await admin.describe_topics([TOPIC], timeout=PATIENCE_S)
+            except UnknownTopic:
+                with suppress(TopicExists):
+                    await admin.create_topic(TOPIC, 1, self._replication, CONFIGS, PATIENCE_S)
+                [topic] = await admin.describe_topics([TOPIC], timeout=PATIENCE_S)
+        if len(topic.partitions) != 1:
+            raise _Unusable(f"the topic {TOPIC} has {len(topic.partitions)} partitions, expected one: delete it")
+        if topic.configs.get("cleanup.policy") != "compact":
+            advice = f"barnabas topic alter {TOPIC} --config cleanup.policy=compact"
+            raise _Unusable(f"the topic {TOPIC} would delete old schemas: run `{advice}`")
+
+    async def _read(self) -> None:
+        consumer = AsyncConsumer(self._bootstrap, assignments=[(TOPIC, 0)])
+        self._producer = producer = AsyncProducer(
+            self._bootstrap, linger_ms=0, max_record_bytes=RECORD_BYTES, delivery_timeout_ms=DELIVERY_MS
+        )
+        try:
+            self.subjects, self._position = Subjects(), 0
+            [end] = (await consumer.end_offsets([(TOPIC, 0)], timeout=PATIENCE_S)).values()
+            while await consumer.position(TOPIC, 0) < end:
+                await self._poll(consumer)
+            self.obstacle = ""
+            self.loaded.set()
+            while True:
+                try:
+                    await self._poll(consumer)
+                except (UnknownTopic, OffsetOutOfRange, _Unusable):
+                    raise
+                except BarnabasError as error:  # schemas are still served while the brokers are away
+                    self.obstacle = str(error)
+                    await asyncio.sleep(RETRY_S)
+        finally:
+            await producer.close(0)
+            await consumer.close(0)
+
+    async def _poll(self, consumer: AsyncConsumer) -> None:
+        for record in await consumer.poll(PATIENCE_S, 2_000):
+            if record.offset < self._position:
+                raise _Unusable(f"the topic {TOPIC} was created again")
+            self._position = record.offset + 1
+            change = records.decode(record.key, record.value)
+            if change is not None:
+                self.subjects.apply(*change)
+        self._progress.set()
+
+    async def write(self, changes: Sequence[records.Change]) -> None:
+        """Write records, and return when they were read back. Raises RegistryError."""
+        subjects, producer = self.subjects, self._producer
+        assert producer is not None, "the topic was loaded"
+        try:
+            pairs = [records.encode(*change) for change in changes]
+            written = await asyncio.gather(*await producer.send_many(TOPIC, pairs))
+        except BarnabasError as error:
+            self.obstacle = str(error)
+            raise RegistryError(Code.STORE_FAILED, f"The change could not be stored: {error}") from None
+        self.obstacle = ""
+        end = max(place.offset for place in written) + 1
+        while self._position < end and self.loaded.is_set() and self.subjects is subjects:
+            self._progress.clear()
+            await self._progress.wait()
+        if not self.loaded.is_set() or self.subjects is not subjects:
+            raise RegistryError(Code.UNAVAILABLE, f"The registry reads the topic {TOPIC} again: try again.")
