@@ -1,0 +1,136 @@
+"""The state that follows from the records of `_schemas`, also from late, foreign and compacted ones."""
+
+import asyncio
+import json
+from random import Random
+
+import pytest
+
+from barnabas.registry import records
+from barnabas.registry.errors import RegistryError
+from barnabas.registry.lookup import MAX_SCHEMA_BYTES, Candidate, Lookup
+from barnabas.registry.parsed_schemas import MAX_REFERENCED_TEXT, MAX_REFERENCES, sources_of
+from barnabas.registry.records import HIGHEST_ID, Config, HighestId, Key, Reference, Version, key_of
+from barnabas.registry.subjects import Subjects
+from support.limits import at_limit
+
+
+def version(subject, number, schema_id, text='"int"', *references):
+    made = Version(subject=subject, version=number, id=schema_id, schema=text, references=references)
+    return key_of(made), made
+
+
+def replayed(log):
+    subjects = Subjects()
+    for key, value in log:
+        if (change := records.decode(key, value)) is not None:
+            subjects.apply(*change)
+    return subjects
+
+
+def state(*changes):
+    return replayed(records.encode(*change) for change in changes)
+
+
+def test_records_have_the_bytes_that_other_registries_use():
+    assert records.encode(*version("s", 2, 7)) == (
+        b'{"keytype":"SCHEMA","subject":"s","version":2,"magic":1}',
+        b'{"subject":"s","version":2,"id":7,"schema":"\\"int\\"","deleted":false}',
+    )
+    assert records.encode(Key("CONFIG"), Config("FULL")) == (
+        b'{"keytype":"CONFIG","subject":null,"magic":0}',
+        b'{"compatibilityLevel":"FULL"}',
+    )
+
+
+def test_the_records_of_another_registry_are_read_and_others_are_skipped():
+    log = [records.encode(*version("s", number, number, f'"{number}"')) for number in (1, 2, 3)]
+    log += [
+        (b'{"keytype":"DELETE_SUBJECT","subject":"s","magic":0}', b'{"subject":"s","version":2}'),
+        (b'{"keytype":"NOOP","magic":0}', None),
+        (b'{"keytype":"CONTEXT","magic":0}', b"{}"),
+        (b'{"keytype":"CONFIG","subject":null,"magic":0}', b'{"compatibilityLevel":"SOMETIMES"}'),
+        (b'{"keytype":"SCHEMA","subject":"s","version":9,"magic":1}', log[0][1]),
+        (None, b"hello"),
+        (b"\xff", b"[" * 10_000),
+    ]
+    subjects = replayed(log)
+    assert [(one.version, one.deleted) for one in subjects.versions("s", deleted=True)] == [
+        (1, True),
+        (2, True),
+        (3, False),
+    ]
+    assert (subjects.level("s"), subjects.highest_id) == ("BACKWARD", 3)
+
+
+def test_damaged_records_are_skipped_or_read_but_never_raise():
+    random, pairs = Random(1), [records.encode(*version("s", 1, 1)), records.encode(HIGHEST_ID, HighestId(3))]
+    read = 0
+    for _ in range(2_000):
+        pair = [bytearray(part) for part in random.choice(pairs)]
+        part = random.choice(pair)
+        part[random.randrange(len(part))] = random.choice(b'"{}:,019-s\xff')
+        read += replayed([map(bytes, pair)]).highest_id > 0
+    assert 0 < read < 2_000
+
+
+@pytest.mark.parametrize(
+    "late",
+    [
+        version("s", 1, 1, '"long"'),
+        version("s", 1, 7, '"long"'),
+        version("t", 1, 8, '"long"'),
+        (HIGHEST_ID, HighestId(7)),
+    ],
+    ids=["same version", "same version, own id", "same id", "lower highest id"],
+)
+def test_a_late_record_changes_nothing_and_is_overruled_before_a_compaction(late):
+    log = [(HIGHEST_ID, HighestId(9)), version("s", 1, 8)]
+    before, after = state(*log), state(*log, late)
+    assert (after.by_name, after.highest_id) == (before.by_name, 9)
+    log += [late, *after.overruled.items()]
+    assert not state(*log).overruled
+    compacted = state(*dict(log).items())
+    assert (compacted.by_name, compacted.highest_id) == (before.by_name, 9)
+
+
+def chain(length, text='"int"'):
+    """Each subject refers twice to the one before it."""
+    links = [version("0", 1, 1, text)]
+    for number in range(1, length):
+        before = Reference(f"n{number - 1}", str(number - 1), 1)
+        links.append(version(str(number), 1, number + 1, text, before, before))
+    return state(*links), [Reference("last", str(length - 1), 1)]
+
+
+@at_limit("parsed_schemas.MAX_REFERENCES", "parsed_schemas.MAX_REFERENCED_TEXT")
+def test_each_needed_schema_is_listed_once_and_after_those_that_it_needs():
+    names = [source.name for source in sources_of(*chain(MAX_REFERENCES))]
+    assert names == [*(f"n{number}" for number in range(MAX_REFERENCES - 1)), "last"]
+    with pytest.raises(RegistryError, match="more than 1000 other schemas"):
+        sources_of(*chain(MAX_REFERENCES + 1))
+    assert len(sources_of(*chain(8, "x" * (MAX_REFERENCED_TEXT // 8)))) == 8
+    with pytest.raises(RegistryError, match="characters"):
+        sources_of(*chain(9, "x" * (MAX_REFERENCED_TEXT // 8)))
+
+
+def test_a_circle_in_the_topic_is_refused():
+    subjects = state(
+        version("a", 1, 1, '"a"', Reference("b", "b", 1)), version("b", 1, 2, '"b"', Reference("a", "a", 1))
+    )
+    with pytest.raises(RegistryError, match="circle"):
+        sources_of(subjects, [Reference("a", "a", 1)])
+
+
+@at_limit("lookup.MAX_SCHEMA_BYTES", "service.MAX_BODY")
+def test_the_largest_schema_is_parsed_and_fits_a_request_with_every_character_escaped():
+    from barnabas.registry.service import MAX_BODY
+
+    def content(size):
+        text = json.dumps({"type": "int", "doc": ""})
+        text = text.replace('""', '"' + "x" * (size - len(text)) + '"')
+        return asyncio.run(Lookup().content(Subjects(), "s", Candidate("AVRO", text, (), normalize=False)))
+
+    assert 6 * len(content(MAX_SCHEMA_BYTES)[1]) < MAX_BODY
+    with pytest.raises(RegistryError, match="more than 1048576 bytes"):
+        content(MAX_SCHEMA_BYTES + 1)
