@@ -12,7 +12,7 @@ from itertools import islice
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, FileDescriptor
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto
 
-MAX_PROBLEMS = 50  # nobody reads more, and each sentence may hold long names
+MAX_PROBLEMS = 50  # a refusal with more sentences helps no more
 
 _KINDS = {int(number): name.removeprefix("TYPE_").lower() for name, number in FieldDescriptorProto.Type.items()}
 _ENCODINGS = dict.fromkeys(("uint32", "int64", "uint64", "bool", "enum"), "int32") | {
@@ -27,7 +27,7 @@ Fields = dict[int, FieldDescriptor]
 
 
 def problems_reading(reader: FileDescriptor, writer: FileDescriptor) -> list[str]:
-    return list(islice(_compare_files(reader, writer), MAX_PROBLEMS))
+    return [problem[:2000] for problem in islice(_compare_files(reader, writer), MAX_PROBLEMS)]
 
 
 def _compare_files(reader: FileDescriptor, writer: FileDescriptor) -> Iterator[str]:
@@ -122,11 +122,11 @@ def _compare_required(read: Fields, written: Fields) -> Iterator[str]:
 
 
 def _oneofs(fields: Fields) -> dict[int, str]:
-    """Return the oneof of each field that shares it with others, or that is not only `optional` in proto3."""
+    """Return the oneof of each field that has one. The oneof that protoc makes for `optional` does not count."""
     return {
         number: oneof.name
         for number, field in fields.items()
-        if (oneof := field.containing_oneof) and (len(oneof.fields) > 1 or oneof.name.lstrip("X_") != field.name)
+        if (oneof := field.containing_oneof) and (len(oneof.fields) > 1 or not oneof.name.lstrip("X").startswith("_"))
     }
 
 

@@ -17,8 +17,8 @@ from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
 from typing import IO
 
-from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
-from google.protobuf.message import DecodeError
+from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet
+from google.protobuf.message import DecodeError, Message
 
 from ..schema import InvalidSchema
 from .well_known import package_folders, well_known_descriptors, well_known_texts
@@ -56,7 +56,7 @@ def compile_schema(schema: File, references: Mapping[str, File]) -> list[FileDes
             descriptors.file[-1].name = name
     contents[_FIRST_DESCRIPTOR] = descriptors.SerializeToString()
     if sum(map(len, contents.values())) > MAX_COMPILED_BYTES:
-        raise _too_large()
+        raise too_large()
     arguments = [
         "protoc",
         *(f"--proto_path={name}=/dev/fd/{number}" for number, name in names.items()),
@@ -68,9 +68,23 @@ def compile_schema(schema: File, references: Mapping[str, File]) -> list[FileDes
         ROOT,
     ]
     try:
-        return list(FileDescriptorSet.FromString(_run(arguments, contents, names)).file)
+        compiled = list(FileDescriptorSet.FromString(_run(arguments, contents, names)).file)
     except DecodeError:
         raise InvalidSchema("The schema is nested too deeply.") from None
+    if sum(_size_of_names(file, len(file.package)) for file in compiled) > MAX_COMPILED_BYTES:
+        raise too_large()
+    return compiled
+
+
+def _size_of_names(descriptor: Message, scope: int) -> int:
+    """Add up the lengths of the members' full names, which the node will hold. `scope` is that of the descriptor."""
+    size = 0
+    for field, members in descriptor.ListFields():
+        if field.is_repeated and field.message_type and "name" in field.message_type.fields_by_name:
+            for member in members:
+                length = scope + 1 + len(member.name)
+                size += length + (0 if isinstance(member, FieldDescriptorProto) else _size_of_names(member, length))
+    return size
 
 
 def _run(arguments: list[str], contents: dict[int, bytes], names: dict[int, str]) -> bytes:
@@ -98,7 +112,7 @@ def _run(arguments: list[str], contents: dict[int, bytes], names: dict[int, str]
     if process.returncode == 0:
         return compiled
     if len(compiled) == MAX_COMPILED_BYTES:
-        raise _too_large()
+        raise too_large()
     if process.returncode in (-signal.SIGXCPU, -signal.SIGKILL):
         raise InvalidSchema(f"The schema takes more than {MAX_COMPILER_MS:,} ms to compile.")
     if any(re.match("MemoryError|cannot allocate memory|.*std::bad_alloc", line) for line in errors):
@@ -128,5 +142,5 @@ def _sentence(error: str, names: dict[int, str]) -> str:
     return error.replace("was not found or had errors", "is neither a reference nor a well-known file")
 
 
-def _too_large() -> InvalidSchema:
+def too_large() -> InvalidSchema:
     return InvalidSchema(f"The schema and its imports have more than {MAX_COMPILED_BYTES:,} bytes.")

@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from ..schema import InvalidSchema
+from .compiler import MAX_COMPILED_BYTES, too_large
 
 
 def quoted(value: str | bytes) -> str:
@@ -20,34 +21,53 @@ def quoted(value: str | bytes) -> str:
     return f'"{escaped}"'
 
 
-def assignments(options: Message, pool: DescriptorPool) -> list[str]:
-    """Return `name = value` for each option, in the order of their numbers. `pool` has the schema and its imports."""
-    serialized = options.SerializeToString()
-    if not serialized:
-        return []
-    try:
-        kind = GetMessageClass(pool.FindMessageTypeByName(options.DESCRIPTOR.full_name))
-    except KeyError:  # descriptor.proto is not imported, so there is no custom option
-        kind = type(options)
-    known = kind.FromString(serialized)
-    size = known.ByteSize()
-    known.DiscardUnknownFields()
-    if known.ByteSize() != size:
-        raise InvalidSchema(f"The {options.DESCRIPTOR.name} of the schema have an option that no import defines.")
-    return list(_assign("", known, pool))
+class OptionPrinter:
+    """Prints the options of one file. A descriptor has numbers where text has names, so the text may be far larger."""
 
+    def __init__(self, pool: DescriptorPool):
+        self._pool = pool  # has the file and its imports
+        self._room = MAX_COMPILED_BYTES
+        self._written: list[str] = []
 
-def _assign(prefix: str, message: Message, pool: DescriptorPool) -> Iterator[str]:
-    for field, content in message.ListFields():
-        name = prefix + (f"(.{field.full_name})" if field.is_extension else field.name)
-        for value in content if field.is_repeated else [content]:
-            if not isinstance(value, Message):
-                yield f"{name} = {_scalar(field, value)}"
-            elif name.partition(".")[0] == "features":
-                yield from _assign(f"{name}.", value, pool)
-            else:
-                members = text_format.MessageToString(value, as_one_line=True, descriptor_pool=pool)
-                yield f"{name} = {{ {members} }}" if members else f"{name} = {{}}"
+    def assignments(self, options: Message) -> list[str]:
+        """Return `name = value` for each option, in the order of their numbers."""
+        serialized = options.SerializeToString()
+        if not serialized:
+            return []
+        try:
+            kind = GetMessageClass(self._pool.FindMessageTypeByName(options.DESCRIPTOR.full_name))
+        except KeyError:  # descriptor.proto is not imported, so there is no custom option
+            kind = type(options)
+        known = kind.FromString(serialized)
+        size = known.ByteSize()
+        known.DiscardUnknownFields()
+        if known.ByteSize() != size:
+            raise InvalidSchema(f"The {options.DESCRIPTOR.name} of the schema have an option that no import defines.")
+        return list(self._assign("", known))
+
+    def write(self, text: str) -> None:
+        self._room -= len(text)
+        if self._room < 0:
+            raise too_large()
+        self._written.append(text)
+
+    def _assign(self, prefix: str, message: Message) -> Iterator[str]:
+        for field, content in message.ListFields():
+            name = prefix + (f"(.{field.full_name})" if field.is_extension else field.name)
+            for value in content if field.is_repeated else [content]:
+                if isinstance(value, Message) and name.partition(".")[0] == "features":
+                    yield from self._assign(f"{name}.", value)
+                    continue
+                self._written.clear()
+                self.write(f"{name} = ")
+                if isinstance(value, Message):
+                    self.write("{ ")
+                    # With an empty pool, an Any stays bytes. Unpacked, it could nest without limit.
+                    text_format.PrintMessage(value, self, as_one_line=True, descriptor_pool=DescriptorPool())
+                    self.write("}")
+                else:
+                    self.write(_scalar(field, value))
+                yield "".join(self._written)
 
 
 def _scalar(field: FieldDescriptor, value: object) -> str:

@@ -18,7 +18,7 @@ from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import Message
 
 from ..schema import InvalidSchema
-from .options import assignments, quoted
+from .options import OptionPrinter, quoted
 
 T = TypeVar("T")
 Lines = list[str]
@@ -40,7 +40,7 @@ def print_file(file: pb.FileDescriptorProto, pool: DescriptorPool, *, normalize:
     return _Printer(file, pool, normalize).text()
 
 
-def default_json_name(name: str) -> str:
+def _default_json_name(name: str) -> str:
     return re.sub(r"_+(.?)", lambda match: match[1].upper(), name)
 
 
@@ -55,7 +55,7 @@ def _range(first: int, last: int, highest: int | None) -> str:
 class _Printer:
     def __init__(self, file: pb.FileDescriptorProto, pool: DescriptorPool, normalize: bool):
         self.file = file
-        self.pool = pool
+        self.assignments = OptionPrinter(pool).assignments
         self.normalize = normalize
         self.syntax = file.syntax or "proto2"
 
@@ -83,10 +83,10 @@ class _Printer:
         return sorted(items, key=key) if self.normalize else list(items)
 
     def options(self, options: Message) -> Lines:
-        return [f"option {assignment};" for assignment in assignments(options, self.pool)]
+        return [f"option {assignment};" for assignment in self.assignments(options)]
 
     def brackets(self, options: Message, *first: str) -> str:
-        listed = [*first, *assignments(options, self.pool)]
+        listed = [*first, *self.assignments(options)]
         return f" [{', '.join(listed)}]" if listed else ""
 
     def members(
@@ -160,7 +160,7 @@ class _Printer:
         if field.HasField("default_value"):  # a descriptor has the default of bytes with its escapes
             literals = {Field.TYPE_STRING: quoted(field.default_value), Field.TYPE_BYTES: f'"{field.default_value}"'}
             first.append(f"default = {literals.get(field.type, field.default_value)}")
-        if field.HasField("json_name") and field.json_name != default_json_name(field.name):
+        if field.HasField("json_name") and field.json_name != _default_json_name(field.name):
             first.append(f"json_name = {quoted(field.json_name)}")
         tail = f"= {field.number}{self.brackets(field.options, *first)}"
         own = types.get(field.type_name)
@@ -190,7 +190,7 @@ class _Printer:
     def reserved(self, spans: list[tuple[int, int]], highest: int | None, names: Iterable[str]) -> Lines:
         numbers = [_range(*span, highest) for span in self.ordered(spans, lambda span: span[0])]
         bare = self.syntax == "editions"
-        words = [name if bare and name.isidentifier() else quoted(name) for name in self.ordered(names, str)]
+        words = [name if bare and str(name).isidentifier() else quoted(name) for name in self.ordered(names, str)]
         return [f"reserved {', '.join(listed)};" for listed in (numbers, words) if listed]
 
     def enum(self, enum: pb.EnumDescriptorProto) -> Lines:

@@ -165,3 +165,19 @@ def test_the_size_of_a_schema_with_its_imports_is_limited_before_and_after_compi
     fields = "".join(f"B b{number} = {number};" for number in range(1, 400))
     with pytest.raises(InvalidSchema, match="more than 8,388,608 bytes"):
         parse(f"{PROTO3} message {'A' * 30_000} {{ message B {{}} {fields} }}")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"message {'A' * 20_000} {{ {''.join(f'message B{number} {{}}' for number in range(5000))} }}",
+        f"""import "google/protobuf/descriptor.proto"; message R {{ repeated int32 {"r" * 50_000} = 1; }}
+        extend google.protobuf.FileOptions {{ optional R o = 5000; }}
+        option (o) = {{ {"r" * 50_000}: [{"1," * 20_000} 1] }};""",
+    ],
+    ids=["full names", "text of an option"],
+)
+def test_a_small_descriptor_cannot_grow_in_the_node(text):
+    with at_limit(memory_mib=64), pytest.raises(InvalidSchema, match="more than 8,388,608 bytes"):
+        parse(text)
