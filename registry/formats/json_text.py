@@ -82,8 +82,12 @@ def dump(document: object, *, sort: bool = False) -> str:
 
 
 def problem(place: str, rule: str, sentence: str) -> str:
-    """Word an incompatibility. The rules have Confluent's names."""
+    """Word an incompatibility. The rules are named like Confluent's."""
     return f"{place}: {sentence} ({rule})"
+
+
+def field_at(path: str) -> str:
+    return f"the field `{short(path.removeprefix('.'))}`" if path else "the value"
 
 
 def short(text: str) -> str:

@@ -8,9 +8,9 @@ from decimal import Decimal
 
 import msgspec
 
-from ..json_text import MAX_NESTING, Budget, Json, TooComplex, short
+from ..json_text import MAX_NESTING, Budget, Json, TooComplex, field_at, short
 from ..schema import InvalidValue
-from .encoding import BITS, DECIMAL_DIGITS, FLOATS, TOO_LARGE, branches, field_at
+from .encoding import BITS, DECIMAL_DIGITS, FLOATS, TOO_LARGE, branches
 from .model import Type
 
 _JSON = msgspec.json.Encoder(decimal_format="number")

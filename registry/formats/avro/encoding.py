@@ -11,7 +11,7 @@ import struct
 from collections.abc import Iterator
 from decimal import Decimal
 
-from ..json_text import MAX_NESTING, MAX_STEPS, Budget, Json, TooComplex, load, short, shown
+from ..json_text import MAX_NESTING, MAX_STEPS, Budget, Json, TooComplex, field_at, load, short, shown
 from ..schema import InvalidValue
 from .model import NO_DEFAULT, Type
 
@@ -40,10 +40,6 @@ def _encoded(root: Type, value: Json, budget: Budget, *, is_default: bool) -> by
     except (TooComplex, RecursionError):
         raise InvalidValue(TOO_LARGE) from None
     return bytes(writer.out)
-
-
-def field_at(path: str) -> str:
-    return f"the field `{short(path.removeprefix('.'))}`" if path else "the value"
 
 
 def branches(union: Type, value: Json, budget: Budget, *, is_default: bool = False) -> Iterator[tuple[int, Json]]:

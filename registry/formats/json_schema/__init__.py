@@ -1,0 +1,45 @@
+"""JSON Schema, drafts 4, 6, 7, 2019-09 and 2020-12."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import msgspec
+
+from ..json_text import dump, load, load_schemas
+from ..schema import InvalidValue, Schema, Source
+from . import inclusion
+from .model import Node
+from .parser import parse_documents
+from .validation import check_value
+
+
+@dataclass(frozen=True)
+class JsonSchema:
+    text: str
+    normalized: str
+    root: Node
+
+    def formatted(self, name: str) -> str:
+        return self.text
+
+    def problems_reading(self, writer: Schema) -> list[str]:
+        assert isinstance(writer, JsonSchema), "the caller compares schemas of one format"
+        return inclusion.problems(self.root, writer.root)
+
+    def encode(self, document: bytes) -> bytes:
+        check_value(self.root, load(document, InvalidValue, "the value"), len(document))
+        return msgspec.json.format(document, indent=-1)
+
+    def decode(self, payload: bytes) -> bytes:
+        """JSON can be read without its schema, so a value that breaks the schema is shown too."""
+        load(payload, InvalidValue, "the value")
+        return msgspec.json.format(payload, indent=-1)
+
+
+def parse(text: str, references: Sequence[Source] = ()) -> JsonSchema:
+    document, others = load_schemas(text, references)
+    stored = dump(document)
+    root = parse_documents(document, others)
+    return JsonSchema(stored, dump(document, sort=True), root)
