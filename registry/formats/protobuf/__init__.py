@@ -33,26 +33,26 @@ def parse(text: str, references: Sequence[Source] = ()) -> Schema:
     try:
         stored = ProtobufSchema(compile_schema(schema.text, imports))
     except InvalidSchema as error:
-        raise InvalidSchema(f"The schema is not valid when it is printed as text. {error}") from None
+        raise InvalidSchema(f"the schema is not valid when it is printed as text: {error}") from None
     if stored.messages != schema.messages:
-        raise InvalidSchema("No .proto text has the messages and groups of this descriptor in their order.")
+        raise InvalidSchema("no .proto text has the messages and groups of this descriptor in their order")
     return stored
 
 
 def _read(text: str) -> File:
     if not text.strip():
-        raise InvalidSchema("The schema is empty.")
+        raise InvalidSchema("the schema is empty")
     if not _BASE64.fullmatch(text):
         if re.search(r"[\ud800-\udfff]", text):
-            raise InvalidSchema("The schema is not valid Unicode.")
+            raise InvalidSchema("the schema is not valid Unicode")
         return text
     try:
         file = FileDescriptorProto.FromString(base64.b64decode("".join(text.split()), validate=True))
     except (ValueError, DecodeError):
-        raise InvalidSchema("The schema is neither .proto text nor a FileDescriptorProto in base64.") from None
+        raise InvalidSchema("the schema is neither .proto text nor a FileDescriptorProto in base64") from None
     file.ClearField("source_code_info")
     if not file.ListFields():
-        raise InvalidSchema("The schema is base64, but has no field of a FileDescriptorProto.")
+        raise InvalidSchema("the schema is base64, but has no field of a FileDescriptorProto")
     return file
 
 
@@ -66,7 +66,7 @@ class ProtobufSchema:
                 self._file = self._pool.AddSerializedFile(file.SerializeToString())
             self.text = print_file(self._proto, self._pool)
         except (TypeError, DecodeError, RecursionError) as error:
-            raise InvalidSchema(f"The Protobuf library cannot load the schema: {error!s:.500}.") from None
+            raise InvalidSchema(f"the Protobuf library cannot load the schema: {error!s:.500}") from None
         self.messages = message_indexes(self._proto)
 
     @cached_property

@@ -12,7 +12,7 @@ from itertools import islice
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, FileDescriptor
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto
 
-MAX_PROBLEMS = 50  # a refusal with more sentences helps no more
+from ..json_text import PROBLEMS_TOLD, problem, short
 
 _KINDS = {int(number): name.removeprefix("TYPE_").lower() for name, number in FieldDescriptorProto.Type.items()}
 _ENCODINGS = dict.fromkeys(("uint32", "int64", "uint64", "bool", "enum"), "int32") | {
@@ -27,12 +27,13 @@ Fields = dict[int, FieldDescriptor]
 
 
 def problems_reading(reader: FileDescriptor, writer: FileDescriptor) -> list[str]:
-    return [problem[:2000] for problem in islice(_compare_files(reader, writer), MAX_PROBLEMS)]
+    return list(islice(_compare_files(reader, writer), PROBLEMS_TOLD))
 
 
 def _compare_files(reader: FileDescriptor, writer: FileDescriptor) -> Iterator[str]:
     if reader.package != writer.package:
-        yield f"The package is '{reader.package}' for the reader and '{writer.package}' for the writer: it must stay."
+        sentence = f"it is '{reader.package}' for the reader and '{writer.package}' for the writer, but must stay"
+        yield problem("the package", "PACKAGE_CHANGED", sentence)
         return
     readable = {message.full_name: message for message in _messages(reader.message_types_by_name.values())}
     grouped = {
@@ -46,7 +47,8 @@ def _compare_files(reader: FileDescriptor, writer: FileDescriptor) -> Iterator[s
         if message.full_name in readable:
             pairs.append((readable[message.full_name], message))
         elif message.full_name not in grouped:
-            yield f"The reader lacks the message {message.full_name}: a record may be of any message of the writer."
+            sentence = "the reader lacks this message, but a record may be any message of the writer"
+            yield problem(short(message.full_name), "MESSAGE_REMOVED", sentence)
     seen = {(ours.full_name, theirs.full_name) for ours, theirs in pairs}
     for ours, theirs in pairs:  # grows by the entries of maps and by imported messages
         read, written = _fields(ours), _fields(theirs)
@@ -54,8 +56,8 @@ def _compare_files(reader: FileDescriptor, writer: FileDescriptor) -> Iterator[s
         yield from _compare_oneofs(read, written)
         for number in sorted(read.keys() & written.keys()):
             inner, other = read[number].message_type, written[number].message_type
-            if problem := _compare_types(read[number], written[number]):
-                yield problem
+            if found := _compare_types(read[number], written[number]):
+                yield found
             elif inner and other and (inner.full_name, other.full_name) not in seen:
                 seen.add((inner.full_name, other.full_name))
                 pairs.append((inner, other))
@@ -78,7 +80,7 @@ def _fields(message: Descriptor) -> Fields:
 
 
 def _named(field: FieldDescriptor) -> str:
-    return f"{field.full_name} (number {field.number})"
+    return f"{short(field.full_name)} = {field.number}"
 
 
 def _encoding(field: FieldDescriptor) -> str:
@@ -93,32 +95,36 @@ def _same_message(ours: Descriptor, theirs: Descriptor) -> bool:
 
 
 def _compare_types(read: FieldDescriptor, written: FieldDescriptor) -> str | None:
-    field = f"The field {_named(read)}"
+    ours, theirs = read.message_type, written.message_type
     if _encoding(read) != _encoding(written):
-        return (
-            f"{field} is {_KINDS[read.type]} for the reader and {_KINDS[written.type]} for the writer: "
-            "a type may change only to one with the same encoding."
+        rule = "FIELD_KIND_CHANGED" if ours or theirs else "FIELD_SCALAR_KIND_CHANGED"
+        sentence = f"the reader's {_KINDS[read.type]} and the writer's {_KINDS[written.type]} differ in their encoding"
+    elif ours and theirs and not _same_message(ours, theirs):
+        rule = "FIELD_NAMED_TYPE_CHANGED"
+        sentence = (
+            f"the reader has {short(ours.full_name)} and the writer {short(theirs.full_name)}, "
+            "but a field must keep its message type"
         )
-    if (ours := read.message_type) and (theirs := written.message_type) and not _same_message(ours, theirs):
-        return (
-            f"{field} is {ours.full_name} for the reader and {theirs.full_name} for the writer: "
-            "a field must keep its message type."
+    elif read.is_repeated != written.is_repeated and not ours and _encoding(read) != "string":
+        rule = "FIELD_NUMERIC_LABEL_CHANGED"
+        sentence = (
+            f"it is repeated only for the {'reader' if read.is_repeated else 'writer'}, "
+            "but only strings, bytes and messages may change between singular and repeated"
         )
-    if read.is_repeated != written.is_repeated and _encoding(read) not in ("string", "message", "group"):
-        return (
-            f"{field} is repeated only for the {'reader' if read.is_repeated else 'writer'}: "
-            "only strings, bytes and messages may change between singular and repeated."
-        )
-    return None
+    else:
+        return None
+    return problem(_named(read), rule, sentence)
 
 
 def _compare_required(read: Fields, written: Fields) -> Iterator[str]:
     for number, field in read.items():
         if field.is_required and not (number in written and written[number].is_required):
-            yield f"The field {_named(field)} is required for the reader, but the writer may leave it out."
+            sentence = "the reader requires it, but the writer may leave it out"
+            yield problem(_named(field), "REQUIRED_FIELD_ADDED", sentence)
     for number, field in written.items():
         if field.is_required and number not in read:
-            yield f"The reader lacks the field {_named(field)}: a required field must not be removed."
+            sentence = "the reader lacks it, but a required field must not be removed"
+            yield problem(_named(field), "REQUIRED_FIELD_REMOVED", sentence)
 
 
 def _oneofs(fields: Fields) -> dict[int, str]:
@@ -132,16 +138,17 @@ def _oneofs(fields: Fields) -> dict[int, str]:
 
 def _compare_oneofs(read: Fields, written: Fields) -> Iterator[str]:
     ours, theirs = _oneofs(read), _oneofs(written)
+    old = set(theirs.values())
     first_members: dict[str, int] = {}
     for number, oneof in ours.items():
         if number in written:
             first = first_members.setdefault(oneof, number)
             if first != number and (number not in theirs or theirs[number] != theirs.get(first)):
-                yield (
-                    f"The fields {_named(read[first])} and {_named(read[number])} are in the reader's oneof {oneof}, "
-                    "but the writer may set both: only a single field may move into a oneof, and only into a new one."
-                )
+                rule = "FIELD_MOVED_TO_EXISTING_ONEOF" if oneof in old else "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
+                sentence = f"it shares the oneof {short(oneof)} with {_named(read[first])}, but the writer may set both"
+                yield problem(_named(read[number]), rule, sentence)
     kept = set(ours.values()) | {oneof for number, oneof in theirs.items() if number in ours}
     for number, oneof in theirs.items():
         if number not in read and oneof in kept:
-            yield f"The reader lacks the field {_named(written[number])}: the oneof {oneof} must not lose a field."
+            sentence = f"the reader lacks it, but the oneof {short(oneof)} must not lose a field"
+            yield problem(_named(written[number]), "ONEOF_FIELD_REMOVED", sentence)

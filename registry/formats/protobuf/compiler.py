@@ -43,7 +43,7 @@ def compile_schema(schema: File, references: Mapping[str, File]) -> list[FileDes
     """Return the descriptors of the schema's imports, each after its own imports, and last that of the schema."""
     for name in references:
         if name == ROOT or not _IMPORT_PATH.fullmatch(name):
-            raise InvalidSchema(f"The name of a reference must be a relative path such as a/b.proto: {name[:200]!r}.")
+            raise InvalidSchema(f"the name of a reference must be a relative path such as a/b.proto: {name[:200]!r}")
     files: dict[str, File] = {**well_known_descriptors(), **references, ROOT: schema}
     descriptors = FileDescriptorSet()
     contents: dict[int, bytes] = {}
@@ -70,7 +70,7 @@ def compile_schema(schema: File, references: Mapping[str, File]) -> list[FileDes
     try:
         compiled = list(FileDescriptorSet.FromString(_run(arguments, contents, names)).file)
     except DecodeError:
-        raise InvalidSchema("The schema is nested too deeply.") from None
+        raise InvalidSchema("the schema is nested too deeply") from None
     if sum(_size_of_names(file, len(file.package)) for file in compiled) > MAX_COMPILED_BYTES:
         raise too_large()
     return compiled
@@ -114,11 +114,11 @@ def _run(arguments: list[str], contents: dict[int, bytes], names: dict[int, str]
     if len(compiled) == MAX_COMPILED_BYTES:
         raise too_large()
     if process.returncode in (-signal.SIGXCPU, -signal.SIGKILL):
-        raise InvalidSchema(f"The schema takes more than {MAX_COMPILER_MS:,} ms to compile.")
+        raise InvalidSchema(f"the schema takes more than {MAX_COMPILER_MS:,} ms to compile")
     if any(re.match("MemoryError|cannot allocate memory|.*std::bad_alloc", line) for line in errors):
-        raise InvalidSchema(f"The schema takes more than {MAX_COMPILER_MEMORY:,} bytes of memory to compile.")
+        raise InvalidSchema(f"the schema takes more than {MAX_COMPILER_MEMORY:,} bytes of memory to compile")
     if not errors or process.returncode < 0:
-        raise InvalidSchema("The compiler cannot read the schema. It may be nested too deeply.")
+        raise InvalidSchema("protoc cannot read the schema: it is malformed or nested too deeply")
     raise InvalidSchema(_sentence(next((line for line in errors if line.startswith(f"{ROOT}: ")), errors[0]), names))
 
 
@@ -137,10 +137,10 @@ def _first_errors(stream: IO[bytes]) -> list[str]:
 def _sentence(error: str, names: dict[int, str]) -> str:
     if place := _PLACE.match(error):
         name = names.get(int(place[1] or 0), "a well-known file")
-        error = f"Line {place[2]}, column {place[3]}{'' if name == ROOT else f' of {name}'}: {error[place.end() :]}"
-    error = re.sub(rf"^({ROOT}: |E\d{{4}} [^]]*] )", "", error)[:500]
+        error = f"line {place[2]}, column {place[3]}{'' if name == ROOT else f' of {name}'}: {error[place.end() :]}"
+    error = re.sub(rf"^({ROOT}: |E\d{{4}} [^]]*] )", "", error)[:500].rstrip(".")
     return error.replace("was not found or had errors", "is neither a reference nor a well-known file")
 
 
 def too_large() -> InvalidSchema:
-    return InvalidSchema(f"The schema and its imports have more than {MAX_COMPILED_BYTES:,} bytes.")
+    return InvalidSchema(f"the schema and its imports have more than {MAX_COMPILED_BYTES:,} bytes")

@@ -42,7 +42,7 @@ class OptionPrinter:
         size = known.ByteSize()
         known.DiscardUnknownFields()
         if known.ByteSize() != size:
-            raise InvalidSchema(f"The {options.DESCRIPTOR.name} of the schema have an option that no import defines.")
+            raise InvalidSchema(f"the {options.DESCRIPTOR.name} of the schema have an option that no import defines")
         return list(self._assign("", known))
 
     def write(self, text: str) -> None:

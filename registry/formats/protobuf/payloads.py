@@ -7,8 +7,6 @@ its file: their count and each index, as zigzag varints. A single zero stands fo
 
 from __future__ import annotations
 
-import json
-
 from google.protobuf import json_format
 from google.protobuf.descriptor import Descriptor, FileDescriptor
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
@@ -16,6 +14,7 @@ from google.protobuf.message import Error, Message
 from google.protobuf.message_factory import GetMessageClass
 
 from ....storage.records.plain import varint
+from ..json_text import dump, load, shown
 from ..schema import InvalidValue
 
 Indexes = tuple[int, ...]
@@ -43,17 +42,14 @@ class Payloads:
         self._indexes = {name: indexes for indexes, name in names.items()}
 
     def encode(self, document: bytes) -> bytes:
-        try:
-            value = json.loads(document)
-        except (ValueError, RecursionError) as error:
-            raise InvalidValue(f"The value is not JSON: {error}.") from None
+        value = load(document, InvalidValue, "the value")
         if not isinstance(value, dict):
-            raise InvalidValue("The value must be a JSON object.")
+            raise InvalidValue("the value must be a JSON object")
         if not self._names:
-            raise InvalidValue("The schema has no message.")
+            raise InvalidValue("the schema has no message")
         name = value.pop("@type", self._names[0,])
         if not isinstance(name, str) or name not in self._indexes:
-            raise InvalidValue(f'The key "@type" must be the full name of a message of the schema: {name!r:.200}.')
+            raise InvalidValue(f'the key "@type" must be the full name of a message of the schema: {shown(name)}')
         try:
             message = json_format.ParseDict(value, self._new(name), descriptor_pool=self._pool)
             return _write_indexes(self._indexes[name]) + message.SerializeToString(deterministic=True)
@@ -63,7 +59,7 @@ class Payloads:
     def decode(self, payload: bytes) -> bytes:
         indexes, start = _read_indexes(payload)
         if indexes not in self._names:
-            raise InvalidValue(f"The schema has no message with the indexes {list(indexes)}.")
+            raise InvalidValue(f"the schema has no message with the indexes {list(indexes)}")
         name = self._names[indexes]
         try:
             message = self._new(name)
@@ -71,7 +67,7 @@ class Payloads:
             message.SerializeToString()  # unlike parsing, this names a required field that is missing
             value = json_format.MessageToDict(message, descriptor_pool=self._pool)
             typed = value if indexes == (0,) else {"@type": name, **value}
-            return json.dumps(typed, ensure_ascii=False, separators=(",", ":")).encode()
+            return dump(typed).encode()
         except (*_FAILURES, RecursionError) as error:
             raise _misfit(name, error) from None
 
@@ -82,7 +78,7 @@ class Payloads:
 
 def _misfit(name: str, error: Exception) -> InvalidValue:
     reason = "it is nested too deeply" if isinstance(error, RecursionError) else str(error).partition("\n")[0]
-    return InvalidValue(f"The value is no {name}: {reason[:500].rstrip('. ')}.")
+    return InvalidValue(f"the value is no {name}: {reason[:500].rstrip('. ')}")
 
 
 def _write_indexes(indexes: Indexes) -> bytes:
@@ -101,4 +97,4 @@ def _read_indexes(payload: bytes) -> tuple[Indexes, int]:
             value = shift = 0
             if len(numbers) == numbers[0] + 1:
                 return tuple(numbers[1:]) or (0,), position
-    raise InvalidValue("The record has no message indexes after its schema id.")
+    raise InvalidValue("the record has no message indexes after its schema id")

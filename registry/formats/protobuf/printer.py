@@ -166,7 +166,7 @@ class _Printer:
         own = types.get(field.type_name)
         if field.type == Field.TYPE_GROUP:
             if own is None or own.name.lower() != field.name:
-                raise InvalidSchema(f"The group {field.name} needs a message of that name in its own scope.")
+                raise InvalidSchema(f"the group {field.name} needs a message of that name in its own scope")
             del types[field.type_name]
             head = f"{self.label(field)}group {own.name} {tail}"
             return _Statement(_block(head, self.body(field.type_name, own)), [own.name])

@@ -39,7 +39,7 @@ class RandomFile:
     def __init__(self, seed: int):
         self.random = Random(seed)
         self.serial = count(1)
-        self.syntax = self.random.choice(("proto2", "proto3", "2023", "2024"))
+        self.syntax = ("proto2", "proto3", "2023", "proto2", "2024")[seed % 5]
         self.editions = self.syntax.isdigit()
         self.package = f"p{seed}.sub"
         parts = [self.message(0) for _ in range(self.random.randint(1, 3))]
@@ -86,7 +86,7 @@ class RandomFile:
         labels = {"proto2": ["optional", "repeated"], "proto3": ["", "optional", "repeated"]}
         label = pick(labels.get(self.syntax, ["", "repeated"]) + ["required"] * (self.syntax == "proto2"))
         label = "" if place == "oneof" else label.replace("required", "optional") if place == "extend" else label
-        kind = pick((*DEFAULTS, "Base", "sub.Kind", "google.protobuf.Empty", "map", "map", "map", "group", "group"))
+        kind = pick((*DEFAULTS, "Base", "sub.Kind", "google.protobuf.Empty", *["map", "group"] * 7))
         more = [self.maybe("deprecated = true"), self.maybe(f"json_name = 'j {serial}'") * (place != "extend")]
         if kind == "group" and self.syntax == "proto2" and depth < 3:
             return f"{label} group G{serial} = {number} {self.brackets('Field')} {{ {self.body(depth + 1)} }}"
@@ -115,7 +115,7 @@ class RandomFile:
 
     def body(self, depth: int) -> str:
         kinds = [self.field] * 4 + [self.oneof, self.extension, self.reserved, self.enum] + [self.message] * 2
-        parts = [self.random.choice(kinds)(depth) for _ in range(self.random.randint(0, 7 - 2 * depth))]
+        parts = [self.random.choice(kinds)(depth) for _ in range(self.random.randint(0, 10 - 3 * depth))]
         if self.syntax != "proto3":
             parts.append(self.maybe(f"extensions 900000 to max, 800000 {self.brackets('ExtensionRange')};"))
         return " ".join(parts) + self.statements("Message")

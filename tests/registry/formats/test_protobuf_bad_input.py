@@ -57,7 +57,7 @@ NEITHER = "neither .proto text nor a FileDescriptorProto"
 NO_IMPORT = "is neither a reference nor a well-known file"
 QUICK = {
     "empty": (" \n", "is empty"),
-    "broken text": (f"{PROTO3}\nmessage A {{ int32 a = ; }}", "Line 2, column 23: Expected field number"),
+    "broken text": (f"{PROTO3}\nmessage A {{ int32 a = ; }}", "line 2, column 23: Expected field number"),
     "half a surrogate": (f"{PROTO3} // \ud800", "not valid Unicode"),
     "broken base64": ("abc", NEITHER),
     "base64 of zeros": ("AAAA", NEITHER),
@@ -72,8 +72,8 @@ MORE = {
     "a number twice": (f"{PROTO3} message A {{ int32 a = 1; int32 b = 1; }}", "number 1 has already been used"),
     "unknown type": (f"{PROTO3} message A {{ B b = 1; }}", '"B" is not defined'),
     "unknown edition": ('edition = "1999";', "Unknown edition"),
-    "JSON": ('{"type": "record"}', "Line 1, column 1"),
-    "a million mistakes": ("\x01;" * 500_000, "Line 1, column 1"),
+    "JSON": ('{"type": "record"}', "line 1, column 1"),
+    "a million mistakes": ("\x01;" * 500_000, "line 1, column 1"),
     "deep groups": ("message A {" + "optional group G = 1 {" * 10_000 + "}" * 10_001, "recursion limit|memory"),
     "deep name of an option": (OPTION + "option (o)" + ".r" * 10_000 + " = {};", "nested too deeply"),
     "imports itself": (f'{PROTO3} import "default";', "recursively imports itself"),

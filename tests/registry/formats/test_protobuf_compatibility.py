@@ -39,9 +39,9 @@ def of_type(old: str, new: str) -> tuple[str, str]:
 
 
 A, B, C = "int32 a = 1;", "string b = 2;", "bool c = 3;"
-ENCODING = r"M\.a \(number 1\) is .* same encoding"
-REPEATED = r"M\.a \(number 1\) is repeated only for"
-ONEOF = r"M\.a \(number 1\) and .*M\.b \(number 2\) are in the reader's oneof o"
+ENCODING = r"M\.a = 1: .* differ in their encoding \(FIELD_(SCALAR_)?KIND_CHANGED"
+REPEATED = r"M\.a = 1: it is repeated only for .*FIELD_NUMERIC_LABEL_CHANGED"
+ONEOF = r"M\.b = 2: it shares the oneof o with .*M\.a = 1, .*_ONEOF"
 GROUP = "optional group G = 1 {{ optional {} g = 2; }}"
 TIME = 'import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";'
 
@@ -53,7 +53,7 @@ CHANGES = {
     "rename a field": (proto3(A), proto3("int32 z = 1;"), FULL, ""),
     "reorder fields": (proto3(A + B), proto3(B + A), FULL, ""),
     "give a field a new number": (proto3(A), proto3("int32 a = 9;"), FULL, ""),
-    "swap the numbers of two types": (proto3(A + B), proto3("int32 a = 2; string b = 1;"), NONE, "same encoding"),
+    "swap the numbers of two types": (proto3(A + B), proto3("int32 a = 2; string b = 1;"), NONE, "their encoding"),
     "int32 to int64": (*of_type("int32", "int64"), FULL, ""),
     "uint64 to int32": (*of_type("uint64", "int32"), FULL, ""),
     "bool to uint32": (*of_type("bool", "uint32"), FULL, ""),
@@ -90,7 +90,7 @@ CHANGES = {
     "rename a map": (proto3("map<string, X> a = 1;"), proto3("map<string, X> z = 1;"), FULL, ""),
     "remove a map": (proto3("map<string, X> a = 1;"), proto3(""), FULL, ""),
     "widen a map's value": (*of_type("map<string, int32>", "map<string, int64>"), FULL, ""),
-    "change a map's key": (*of_type("map<string, X>", "map<int32, X>"), NONE, r"AEntry\.key .* same encoding"),
+    "change a map's key": (*of_type("map<string, X>", "map<int32, X>"), NONE, r"AEntry\.key .* their encoding"),
     "change a map's value": (*of_type("map<bool, X>", "map<bool, Y>"), NONE, r"AEntry\.value .* message type"),
     "map to its pairs": (
         proto3("map<string, int32> a = 1;", "message P { string k = 1; int32 v = 2; }"),
@@ -113,15 +113,15 @@ CHANGES = {
     "remove from a oneof": (proto3(f"oneof o {{ {A} {B} }}"), proto3(f"oneof p {{ {A} }}"), FORWARD, r"M\.b .* lose"),
     "rename a oneof": (proto3(f"oneof o {{ {A} {B} }}"), proto3(f"oneof p {{ {A} {B} }}"), FULL, ""),
     "remove a whole oneof": (proto3(f"oneof o {{ {A} {B} }} {C}"), proto3(C), FULL, ""),
-    "add a message": (proto3(A, ""), proto3(A, "message N {}"), BACKWARD, r"lacks the message \w+\.N"),
-    "remove a nested message": (proto3("message N {}"), proto3(""), FORWARD, r"lacks the message \w+\.M\.N"),
-    "rename a message": (proto3(A, "message N {}"), proto3(A, "message O {}"), NONE, "lacks the message"),
+    "add a message": (proto3(A, ""), proto3(A, "message N {}"), BACKWARD, r"\.N: .*MESSAGE_REMOVED"),
+    "remove a nested message": (proto3("message N {}"), proto3(""), FORWARD, r"M\.N: .*MESSAGE_REMOVED"),
+    "rename a message": (proto3(A, "message N {}"), proto3(A, "message O {}"), NONE, "MESSAGE_REMOVED"),
     "reorder messages": (proto3("message N {} message O {}"), proto3("message O {} message N {}"), FULL, ""),
     "change a nested message": (
         proto3(f"message N {{ {A} }}"),
         proto3("message N { float a = 1; }"),
         NONE,
-        r"M\.N\.a .* same encoding",
+        r"M\.N\.a .* their encoding",
     ),
     "extend a recursive message": (proto3("M a = 1;"), proto3("M a = 1; repeated M b = 2;"), FULL, ""),
     "add an enum value": (
@@ -137,7 +137,7 @@ CHANGES = {
         FULL,
         "",
     ),
-    "add a required field": (proto2(""), proto2(f"required {A}"), NONE, r"M\.a \(number 1\).* required"),
+    "add a required field": (proto2(""), proto2(f"required {A}"), NONE, r"M\.a = 1:.*REQUIRED_FIELD"),
     "required to optional": (proto2(f"required {A}"), proto2(f"optional {A}"), BACKWARD, "may leave it out"),
     "optional to required": (proto2(f"optional {A}"), proto2(f"required {A}"), FORWARD, "may leave it out"),
     "change a default": (proto2(f"optional {A}"), proto2("optional int32 a = 1 [default = 4];"), FULL, ""),
@@ -148,13 +148,13 @@ CHANGES = {
         proto2(GROUP.format("bool")),
         proto2("optional G g = 1; message G { optional bool g = 2; }"),
         NONE,
-        r"M\.g .* same encoding",
+        r"M\.g .* their encoding",
     ),
     "change an extension": (
         proto2("extensions 1 to 9;", f"extend M {{ optional {A} }}"),
         proto2("extensions 1 to 9;", "extend M { optional string a = 1; }"),
         NONE,
-        r"\.a \(number 1\) .* same encoding",
+        r"\.a = 1: .* their encoding",
     ),
     "extension to field": (
         proto2("extensions 1;", f"extend M {{ optional {A} }}"),
@@ -228,7 +228,9 @@ def test_a_transitive_level_also_compares_with_the_first_version(chain, versions
 
 def test_the_package_must_stay():
     old, new = (parse(f'syntax = "proto3";\npackage {name};\n') for name in "ab")
-    assert new.problems_reading(old) == ["The package is 'b' for the reader and 'a' for the writer: it must stay."]
+    assert new.problems_reading(old) == [
+        "the package: it is 'b' for the reader and 'a' for the writer, but must stay (PACKAGE_CHANGED)"
+    ]
 
 
 @pytest.mark.long
@@ -240,6 +242,5 @@ def test_a_change_in_an_imported_message_counts():
     )
     assert levels(wider, old) == FULL
     assert other.problems_reading(old) == [
-        "The field X.a (number 2) is string for the reader and int32 for the writer: "
-        "a type may change only to one with the same encoding."
+        "X.a = 2: the reader's string and the writer's int32 differ in their encoding (FIELD_SCALAR_KIND_CHANGED)"
     ]

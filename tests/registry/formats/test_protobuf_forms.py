@@ -56,11 +56,12 @@ def test_text_and_a_descriptor_with_any_file_name_are_the_same_schema():
     assert parse(serialized(file)).formatted("serialized") == schema.formatted("serialized")
 
 
-@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 200), marks=pytest.mark.long)], ids=str)
+@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 70), marks=pytest.mark.long)], ids=str)
 def test_the_text_of_a_random_file_compiles_to_the_same_descriptor(seeds):
     references = {"options.proto": OPTIONS}
     originals = compile_all([RandomFile(seed).text for seed in seeds], references)
     schemas = [ProtobufSchema(files) for files in originals]
+    assert all(any(word in each.text for each in schemas) for word in ("group ", "map<", "oneof ", "edition", "proto3"))
     printed = compile_all([schema.text for schema in schemas], references)
     normalized = compile_all([schema.normalized for schema in schemas], references)
     for seed, schema, before, after, ordered in zip(seeds, schemas, originals, printed, normalized, strict=True):

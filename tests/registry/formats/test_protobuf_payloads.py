@@ -51,19 +51,19 @@ def test_the_other_spellings_are_read_too(schema):
     ("document", "reason"),
     [
         (b"{", "JSON"),
-        (b"\xff", "JSON"),
+        (b"\xff", "Unicode"),
         (b"[]", "must be a JSON object"),
         (b'{"x": 1}', 'no field named "x"'),
         (b'{"n": "a"}', "n field"),
         (b'{"n": 4294967296}', "n field"),
-        (b'{"n": 1e999}', "n field"),
+        (b'{"n": 1e999}', "finite"),
         (b'{"at": 1}', "at field"),
         (b'{"any": {"@type": 1}}', "is no p.A"),
-        (b'{"userName": "\\ud800"}', "userName field"),
+        (b'{"userName": "\\ud800"}', "Unicode"),
         (b'{"@type": "p.B.MEntry"}', "full name of a message"),
         (b'{"@type": []}', "full name of a message"),
         (b'{"@type": "p.B.C"}', "required fields: ok"),
-        pytest.param(b'{"next":' * 10_000 + b"{}" + b"}" * 10_000, "nested|recursion", id="deep"),
+        pytest.param(b'{"next":' * 10_000 + b"{}" + b"}" * 10_000, "nested", id="deep"),
     ],
 )
 def test_a_document_that_does_not_fit_is_refused(schema, document, reason):
