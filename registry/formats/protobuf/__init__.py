@@ -18,6 +18,7 @@ from google.protobuf.message import DecodeError
 from ..schema import InvalidSchema, Schema, Source
 from .compatibility import problems_reading
 from .compiler import File, compile_schema
+from .map_entries import with_maps
 from .payloads import Payloads, message_indexes
 from .printer import print_file
 
@@ -26,7 +27,7 @@ _BASE64 = re.compile(r"[A-Za-z0-9+/=\s]*")  # each statement of .proto text has 
 
 def parse(text: str, references: Sequence[Source] = ()) -> Schema:
     imports = {reference.name: _read(reference.text) for reference in references}
-    schema = ProtobufSchema(compile_schema(_read(text), imports))
+    schema = ProtobufSchema(compile_schema(with_maps(_read(text), imports), imports))
     if schema.text == text:
         return schema
     # The registry stores the printed text. A descriptor can say things that no text can, so compile that text too.

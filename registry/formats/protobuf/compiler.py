@@ -33,13 +33,15 @@ ROOT = "default"
 File = str | FileDescriptorProto
 """A schema as .proto text or as a descriptor."""
 
+Imports = Mapping[str, File]
+
 _IMPORT_PATH = re.compile(r"(?!.*(^|/)\.{0,2}(/|$))[^\x00-\x1f\ud800-\udfff:=\\]{1,1024}")
 _NO_ERROR = re.compile(r"WARNING: |[IW]\d{4} |.*: warning: ")
 _PLACE = re.compile(r"(?:/dev/fd/(\d+)|[^:]*):(\d+):(\d+): ")
 _FIRST_DESCRIPTOR = 16  # above those that Python opens in the compiler's process
 
 
-def compile_schema(schema: File, references: Mapping[str, File]) -> list[FileDescriptorProto]:
+def compile_schema(schema: File, references: Imports) -> list[FileDescriptorProto]:
     """Return the descriptors of the schema's imports, each after its own imports, and last that of the schema."""
     for name in references:
         if name == ROOT or not _IMPORT_PATH.fullmatch(name):

@@ -137,3 +137,12 @@ def test_a_descriptor_is_refused_if_its_text_would_change_the_indexes_of_its_mes
     file.message_type[0].nested_type.reverse()
     with pytest.raises(InvalidSchema, match="in their order"):
         parse(serialized(file))
+
+
+@pytest.mark.long
+def test_a_map_that_is_written_as_its_entry_is_a_map():
+    entry = "message MEntry { option map_entry = true; string key = 1; bool value = 2; }"
+    head = """syntax = "proto3"; /* it's */ option java_package = "option map_entry = true;";"""
+    text = parse(f"{head} message A {{ repeated MEntry m = 1; {entry} }}").text
+    assert text == parse(f"{head} message A {{ map<string, bool> m = 1; }}").text
+    assert '"option map_entry = true;"' in text
