@@ -44,12 +44,13 @@ def register(commands: Commands) -> None:
             barnabas up --detach                   the same in the background
             barnabas up --kafka 9092 --brokers 1   one broker, for Kafka clients at 127.0.0.1:9092
             barnabas up --topic orders:6           with a topic of six partitions
+            barnabas up --registry-port 8081       with a schema registry at http://127.0.0.1:8081
             barnabas up five-brokers --chaos       a cluster file that comes with Barnabas, with all faults allowed
             barnabas up --example > cluster.toml   a cluster file to begin with
             barnabas up cluster.toml --data /tmp/test
         """,
         notes="Without CONFIG a cluster is started again with the configuration that is stored in its data directory,\n"
-        "which includes --brokers, --kafka and --chaos of earlier starts.\n"
+        "which includes --brokers, --kafka, --registry and --chaos of earlier starts.\n"
         f"\nThe cluster files that come with Barnabas are in this folder:\n  {CONFIGS}",
     )
     up.add_argument(
@@ -131,6 +132,8 @@ def run_up(arguments: argparse.Namespace) -> int:
             print(f"ready after {time.monotonic() - began:.2f} s; bootstrap {formatted.bootstrap}", flush=True)
             if formatted.kafka:
                 print(f"for Kafka clients: {formatted.kafka}", flush=True)
+            if formatted.config.registry is not None and formatted.config.registry.id not in gone:
+                print(f"schema registry: {formatted.registry}", flush=True)
         else:
             say("no broker serves yet: the nodes continue to start; `barnabas down` stops them")
             if config.topics:
@@ -288,12 +291,13 @@ def run_down(arguments: argparse.Namespace) -> int:
 def run_ps(arguments: argparse.Namespace) -> int:
     from ..cluster.directory.discovery import existing
     from ..cluster.directory.process_registry import failure_of, living
+    from ..cluster.directory.registry_status import read_registry_status
     from ..cluster.workloads.status import read_statuses
     from .common.output import as_json, table
 
     formatted = existing(data_of(arguments))
     alive = {process.node: process for process in living(formatted.directory)}
-    workloads = read_statuses(formatted)
+    workloads, registry = read_statuses(formatted), read_registry_status(formatted)
     states = {node.id: "dead" if formatted.is_here(node.id) else "elsewhere" for node in formatted.config.nodes}
     states |= {node: process.state() for node, process in alive.items()}
     asked = [node for node in formatted.config.brokers if states[node.id] == "running"]
@@ -316,7 +320,8 @@ def run_ps(arguments: argparse.Namespace) -> int:
                 "kafka": node.kafka_advertised,
                 "data": str(formatted.config.data_of(node)),
                 "reason": failure_of(formatted.directory, node.id) if process is None else None,
-                **({"workload": workloads.get(node.id)} if node.is_client else {}),
+                **({"workload": workloads.get(node.id)} if node.has_workload else {}),
+                **({"registry": registry} if node.is_registry else {}),
                 "disk_full": node.id in full,
                 "cluster": formatted.config.cluster.name,
             }
@@ -342,6 +347,8 @@ def run_ps(arguments: argparse.Namespace) -> int:
     for number, status in workloads.items():
         print(f"{status.actor} {number} {status.sentence()}{'; finished' if status.state == 'finished' else ''}")
     for row in rows:
+        if registry is not None and "registry" in row and row["state"] == "running":
+            print(f"registry {row['node']} {registry.sentence()}")
         if row["reason"] is not None:
             print(row["reason"])
     return 0

@@ -9,6 +9,7 @@ from .common.cluster_options import add_cluster_options, named_config, with_opti
 from .common.ending_signals import interrupt_on_ending_signals
 
 SERVERS = "KAFKA_BOOTSTRAP_SERVERS"
+REGISTRY = "SCHEMA_REGISTRY_URL"
 NOT_EXECUTABLE, NOT_FOUND, SIGNALLED = 126, 127, 128  # the exit codes of shells
 
 
@@ -20,7 +21,7 @@ def register(commands: Commands) -> None:
             barnabas run -- npm test                                three brokers on free ports
             barnabas run --brokers 1 --kafka 9092 -- go test ./...  one broker at 127.0.0.1:9092
         """,
-        notes=f"The command finds the cluster in the variable {SERVERS}.\n"
+        notes=f"The command finds the cluster in the variable {SERVERS}, and its registry in {REGISTRY}.\n"
         f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.",
     )
     run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
@@ -42,6 +43,8 @@ def run_command(arguments: argparse.Namespace) -> int:
     interrupt_on_ending_signals()
     with Cluster(config=in_one_directory(config)) as cluster:
         places = {SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap, DATA_VARIABLE: str(cluster.directory)}
+        if config.registry is not None:
+            places[REGISTRY] = cluster.registry
         return _call(words, {**os.environ, **places})
 
 

@@ -29,7 +29,7 @@ one JSON object per line. `barnabas events` shows the events of all nodes in the
 | `time` | the node's wall clock, UTC, with milliseconds |
 | `ms` | the same in milliseconds since 1970 |
 | `node` | the node that wrote the event |
-| `actor` | who wrote it: `controller`, `broker`, `groups`, `producer`, `consumer`, `time`, or `node` itself |
+| `actor` | its writer: `controller`, `broker`, `groups`, `producer`, `consumer`, `registry`, `time`, `node` |
 | `event` | the name of the event, as on this page |
 | `fields` | the fields that this page lists for the event |
 | `sentence` | what happened, for people |
@@ -69,6 +69,8 @@ SAMPLES: dict[str, object] = {
     "topic": "orders",
     "topic_id": "Vb2kJ8wRTk6xk1M0Qy3nNw",
     "node": 2,
+    "subject": "orders-value",
+    "url": "http://127.0.0.1:8081",
     "role": "consumer",
     "ms": 86_400_000,
     "told": "its disk has 0 bytes left",
@@ -139,6 +141,9 @@ CAUSES = {
     "PartitionMoved": "broker 1, the leader, proposed it",
     "PartitionMoving": "a client asked for it",
     "PartitionsAdded": "a client added partitions",
+    "RegistryServing": "it has read `_schemas`",
+    "SchemaDeleted": "a client asked for it",
+    "SchemaRegistered": "a client asked for it",
     "TimeAdvanced": "a test asked for it",
     "TimeoutsFrozen": "a test asked for it",
     "WorkloadAnomalies": "the numbers of the records are not consecutive",

@@ -30,7 +30,7 @@ from ..client.internals.signatures import checked
 from ..transport.clock import monotonic
 from .config.broker_configs import with_like, with_topic_defaults
 from .config.loading import ClusterConfig, load, local
-from .config.overrides import Topics, with_broker_configs, with_topics
+from .config.overrides import Topics, with_broker_configs, with_registry, with_topics
 from .config.settings import Faults, Like, LinkKind
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
@@ -82,6 +82,7 @@ class Cluster:
         broker_configs: Mapping[str, object] | None = None,
         topics: Topics | None = None,
         like: Like | None = None,
+        registry: bool = False,
     ) -> None:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults`, `like` and
         `broker_configs` override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
@@ -89,6 +90,8 @@ class Cluster:
 
         The start creates those of `topics` that do not exist: `["orders", "payments:6"]`, or `{"payments": 6}`, or with
         the keys of [[topic]], `{"users": {"partitions": 3, "configs": {"cleanup.policy": "compact"}}}`.
+
+        `registry` adds a schema registry as one more node, unless `config` has one.
         """
         self._has_config = config is not None
         if config is None:
@@ -101,6 +104,8 @@ class Cluster:
             config = replace(config, cluster=replace(config.cluster, links=links))
         if faults is not None:
             config = replace(config, cluster=replace(config.cluster, faults=faults))
+        if registry:
+            config = with_registry(config)
         if topics:
             config = with_topics(config, topics)
         self._broker_configs = dict(broker_configs or {})
@@ -117,7 +122,7 @@ class Cluster:
     # --- Start and stop ---
 
     def start(self) -> Self:
-        """Start every node, and return when all brokers serve. Raises ClusterRefused; its message is one sentence.
+        """Start every node, and return when all of them serve. Raises ClusterRefused; its message is one sentence.
 
         If the data directory was used before, a node that cannot start does not stop the others. They serve while they
         have a majority of the controllers, and a RuntimeWarning says why the node did not start.
@@ -291,6 +296,13 @@ class Cluster:
                 'no node of this cluster serves Kafka clients: give one an address instead of kafka = "none"'
             )
         return self.formatted.kafka
+
+    @property
+    def registry(self) -> str:
+        """The URL of the schema registry: "http://127.0.0.1:PORT". Raises NotPossible if there is none."""
+        if self.formatted.registry is None:
+            raise NotPossible("this cluster has no schema registry: create it with registry=True")
+        return self.formatted.registry
 
     @property
     def directory(self) -> Path:

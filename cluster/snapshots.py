@@ -97,6 +97,9 @@ def load_into(formatted: FormattedCluster, snapshot: Snapshot) -> None:
     replaced = newest_image(formatted.config)
     for node in formatted.config.nodes:
         source, target = snapshot.directory / f"node-{node.id}", formatted.config.data_of(node)
+        if node.is_registry:
+            _keep_highest_id(source, target)
+            continue
         for name in data_names(target):
             if (target / name).is_dir():
                 shutil.rmtree(target / name)
@@ -105,6 +108,14 @@ def load_into(formatted: FormattedCluster, snapshot: Snapshot) -> None:
         _copy(source, data_names(source), target)
     advance_counters(formatted.config, replaced)
     record_move(snapshot.source.config, formatted)
+
+
+def _keep_highest_id(source: Path, target: Path) -> None:
+    """Clients outlive a restore and remember schemas by id, so the only data of a registry node must not go back."""
+    from ..registry.highest_id import read_highest_id, write_highest_id
+
+    _copy(source, {IDENTITY}, target)
+    write_highest_id(target, max(read_highest_id(source), read_highest_id(target)))
 
 
 def copy_identities(snapshot: Snapshot, directory: Path) -> None:
@@ -123,6 +134,7 @@ def fork_config(snapshot: Snapshot) -> ClusterConfig:
             broadcast=FREE_PORT,
             kafka=node.kafka if node.kafka_endpoint is None else FREE_KAFKA_PORT,
             advertised=None,
+            http=FREE_KAFKA_PORT,
         )
         for node in config.nodes
     )

@@ -3,6 +3,8 @@
 The cluster of the session starts when the first test needs it. If xdist workers share it, the main process of xdist
 starts it instead, because only this process outlives all workers. A test that may break its cluster gets a new one: no
 repair could undo everything that a test can do, for example advancing the time.
+
+The cluster of the session has a schema registry if a collected test uses the fixture `schema_registry`.
 """
 
 from collections.abc import Generator, Iterator
@@ -21,8 +23,9 @@ from ..cluster.config.loading import MAX_BROKERS, local
 from ..cluster.config.overrides import for_chaos
 from ..cluster.directory.discovery import existing
 from ..cluster.directory.event_file import Tails
-from ..cluster.directory.layout import FormattedCluster
+from ..cluster.directory.layout import ClusterRefused, FormattedCluster
 from ..cluster.event_summary import summarize
+from ..cluster.node.registry_libraries import missing_libraries, need_libraries
 from ..transport.clock import wall_ns
 from ..transport.endpoints import is_address
 from .topics import create_on_all_replicas, unique_name, unless_gone_or_kept
@@ -55,7 +58,19 @@ class Fixtures:
 
     # --- Fixtures ---
 
-    def session_cluster(self) -> FormattedCluster:
+    def session_registry(self) -> str:
+        """Return the URL of the registry in the session's cluster."""
+        try:
+            need_libraries()
+        except ClusterRefused as refusal:
+            raise pytest.fail.Exception(str(refusal), pytrace=False) from None
+        return self.session_cluster(registry=True).registry or pytest.fail(
+            "the cluster of the fixture `kafka` started before it was known that a test needs `schema_registry`: set "
+            "the ini option kafka_registry = true",
+            pytrace=False,
+        )
+
+    def session_cluster(self, *, registry: bool = False) -> FormattedCluster:
         """Return the cluster of the session, and start it if necessary."""
         if self._session is not None:
             return self._session
@@ -69,6 +84,7 @@ class Fixtures:
                 broker_configs=self._configs(),
                 isolation=self._config.getini("kafka_isolation"),
                 like=self._config.getini("kafka_like"),
+                registry=registry or self._wants_registry(),
             )
         self._session = self._open.enter_context(cluster).formatted
         return self._session
@@ -83,12 +99,13 @@ class Fixtures:
     def own_cluster(self, request: pytest.FixtureRequest) -> Iterator[Cluster]:
         """Run a cluster for one test."""
         with _wrong_options("the options of the fixture `kafka_cluster`"):
-            options = _marked(request.node, "kafka_cluster", ("brokers", "configs", "isolation"))
+            options = _marked(request.node, "kafka_cluster", ("brokers", "configs", "isolation", "registry"))
             cluster = Cluster(
                 config=for_chaos(local(as_whole("brokers", options.get("brokers", 3), 1, MAX_BROKERS))),
                 broker_configs={**self._configs(), **(options.get("configs") or {})},
                 isolation=options.get("isolation", self._config.getini("kafka_isolation")),
                 like=self._config.getini("kafka_like"),
+                registry=options.get("registry", False),
             )
         with cluster:
             request.node.stash[_OWN_CLUSTER] = cluster.formatted
@@ -133,6 +150,12 @@ class Fixtures:
             self._admins[forks()] = self._open.enter_context(Admin(session.bootstrap))
         yield self._admins[forks()]
 
+    def _wants_registry(self) -> bool:
+        """Whether a test of this run will ask for the registry. Without its libraries, only those tests must fail."""
+        items = getattr(self._config.pluginmanager.get_plugin("session"), "items", ())
+        wanted = self._config.getini("kafka_registry") or any(map(_uses_our_registry, items))
+        return wanted and not missing_libraries()
+
     def _brokers(self) -> int:
         text = str(self._config.getini("kafka_brokers"))
         if not text.isdecimal():
@@ -151,7 +174,7 @@ class Fixtures:
     def _uses_session_cluster(self, item: pytest.Item) -> bool:
         value = getattr(item, "funcargs", {}).get("kafka")
         ours = self._session is not None and _addresses(value) == self._session.kafka
-        return ours or _SESSION_TOPIC in item.stash
+        return ours or _uses_our_registry(item) or _SESSION_TOPIC in item.stash
 
     # --- Hooks ---
 
@@ -178,6 +201,16 @@ class Fixtures:
             report.sections.append(("What kafka_cluster did", _explain(item.stash[_OWN_CLUSTER], 0)))
         if self._session is not None and self._uses_session_cluster(item):
             report.sections.append(("What kafka did", _explain(self._session, self._began_ms)))
+
+
+def _uses_our_registry(item: pytest.Item) -> bool:
+    """Many suites have a fixture of this name already. It uses ours only if it has ours as an argument."""
+    for each in reversed(
+        getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).get("schema_registry", ())
+    ):
+        if "schema_registry" not in each.argnames:
+            return bool(each.func.__module__ == f"{__package__}.plugin")
+    return False
 
 
 def _needed_by(fixture: str, item: pytest.Item) -> list[str]:

@@ -107,11 +107,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "kafka_like", "with `kafka`, Kafka fixtures have the defaults and bounds of Apache Kafka", default="barnabas"
     )
     parser.addini("kafka_shared", "whether all xdist workers share the fixture `kafka`", type="bool", default=False)
+    parser.addini("kafka_registry", "whether the fixture `kafka` always has a registry", type="bool", default=False)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     for marker in (
-        "kafka_cluster(brokers=3, configs=None, isolation='process'): options of the fixture `kafka_cluster`",
+        "kafka_cluster(brokers=3, configs=None, isolation='process', registry=False): options of that fixture",
         "kafka_topic(partitions=-1, replication=-1, configs=None): options of the fixture `kafka_topic`",
     ):
         config.addinivalue_line("markers", marker)
@@ -137,6 +138,12 @@ def pytest_configure_node(node: Worker) -> None:
 def kafka(pytestconfig: pytest.Config) -> str:
     """The bootstrap servers of a cluster that all tests share, for any Kafka client: "HOST:PORT,..."."""
     return _fixtures(pytestconfig).session_cluster().kafka
+
+
+@pytest.fixture(scope="session")
+def schema_registry(pytestconfig: pytest.Config) -> str:
+    """The URL of the schema registry in the cluster of the fixture `kafka`: "http://HOST:PORT"."""
+    return _fixtures(pytestconfig).session_registry()
 
 
 @pytest.fixture

@@ -27,7 +27,7 @@ EXAMPLES = """
 """
 NOTES = """A target is a node's id, leader:TOPIC/PARTITION, follower:TOPIC/PARTITION (in sync), replica:TOPIC/PARTITION
 (any replica that is not the leader), coordinator:GROUP, controller, broker (one that is not a controller), producer,
-consumer or random."""
+consumer, registry or random."""
 
 VERBS = {
     "kill": "kill a node (kill -9)",

@@ -4,7 +4,7 @@
     leader:orders/0      the leader of the partition     follower:orders/0  an in-sync follower
     replica:orders/0     any replica except the leader   broker             a node without a controller
     coordinator:billing  the coordinator of the group
-    producer, consumer   one of the cluster file
+    producer, consumer   one of the cluster file         registry           the schema registry
     random               any running broker or controller
 
 If several nodes fit, one of them is chosen at random.
@@ -27,7 +27,8 @@ from ..common.arguments import WrongUsage
 from ..common.partition_arguments import place
 
 KINDS = (
-    "leader:, follower: or replica:TOPIC/PARTITION, coordinator:GROUP, controller, broker, producer, consumer or random"
+    "leader:, follower: or replica:TOPIC/PARTITION, coordinator:GROUP, controller, broker, producer, consumer, "
+    "registry or random"
 )
 EXPECTED = f"expected a node's id, {KINDS}"
 PATIENCE = 10.0  # seconds to wait for the election of a leader
@@ -47,7 +48,7 @@ def parse(text: str) -> FaultTarget | str:
     """Return the target, or a sentence that says what is wrong."""
     if text.isascii() and text.isdecimal():
         return FaultTarget("node", int(text))
-    if text in ("controller", "broker", "producer", "consumer", "random"):
+    if text in ("controller", "broker", "producer", "consumer", "registry", "random"):
         return FaultTarget(text)
     kind, _, rest = text.partition(":")
     if kind == "coordinator" and rest:
@@ -63,7 +64,7 @@ def resolve(target: FaultTarget, injector: FaultInjector, admin: Admin, chance: 
     if target.kind == "node":
         return local_node(injector.formatted, target.node).id
     alive = sorted(node for node, process in injector.alive().items() if process.state() == "running")
-    if target.kind in ("broker", "producer", "consumer", "random"):
+    if target.kind in ("broker", "producer", "consumer", "registry", "random"):
         fitting = sorted(
             node.id
             for node in injector.formatted.config.nodes

@@ -31,6 +31,10 @@ def add_cluster_options(parser: Parser) -> None:
         choices=("kafka", "barnabas"),
         help="with `kafka`, take the defaults and bounds of Apache Kafka, so that tests fail as they would there",
     )
+    parser.add_argument("--registry", action="store_true", help="add a schema registry, as one more node")
+    parser.add_argument(
+        "--registry-port", type=positive, metavar="PORT", help="the same, at this port (default: a free port)"
+    )
     parser.add_argument("--chaos", action="store_true", help="allow all faults, and connect the nodes through a proxy")
 
 
@@ -59,9 +63,9 @@ def is_shipped(name: str | None) -> bool:
 
 
 def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":
-    """Apply --kafka, --topic, --like and --chaos."""
+    """Apply --kafka, --topic, --like, --registry and --chaos."""
     from ...cluster.config.broker_configs import with_like
-    from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_topics
+    from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_registry, with_topics
 
     if arguments.like is not None:
         config = with_like(config, arguments.like)
@@ -69,4 +73,6 @@ def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "Clu
         config = with_topics(config, arguments.topic)
     if arguments.kafka is not None:
         config = with_kafka_ports(config, arguments.kafka)
+    if arguments.registry or arguments.registry_port is not None:
+        config = with_registry(config, arguments.registry_port)
     return for_chaos(config) if arguments.chaos else config

@@ -36,7 +36,7 @@ class ViewState(msgspec.Struct, frozen=True):
     @property
     def shows_internal(self) -> bool:
         """Whether internal topics are shown. A filter that begins like their names asks for them too."""
-        return self.internal or self.filter.startswith("__")
+        return self.internal or self.filter.startswith(("__", "_sch"))
 
 
 class Action(NamedTuple):

@@ -34,6 +34,7 @@ from ...actors.messages.metrics import Measured, ReplicaMeasure
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, INTERNAL_TOPICS, partition_of
 from ...cluster.directory.event_file import RecordedEvent, decoded
 from ...cluster.directory.process_usage import DEAD, ProcessUsage
+from ...cluster.directory.registry_status import RegistryStatus
 from ...cluster.event_summary import EventSummary, summarize
 from ...cluster.workloads.status import WorkloadStatus
 from .groups import GroupView
@@ -43,6 +44,7 @@ EVENTS_KEPT = 2_000
 STORY_EVENTS = 400  # events that the summary uses
 SILENT_MS = 1_500  # a broker that gets five requests per second has not answered for this long
 FAILED = (DEAD, "paused", "gone", "silent")  # states of a node
+HIDDEN_TOPICS = INTERNAL_TOPICS | {"_schemas"}  # for brokers, the topic of the schema registry is an ordinary one
 
 
 class NodeAddress(NamedTuple):
@@ -52,7 +54,7 @@ class NodeAddress(NamedTuple):
     endpoint: str
     actors: tuple[str, ...]
     rack: str = ""
-    is_client: bool = False  # a producer or consumer of the cluster file
+    is_client: bool = False  # a producer, consumer or schema registry of the cluster file
 
 
 class NodeView:
@@ -69,6 +71,7 @@ class NodeView:
         self.flow = RateHistory()
         self.log_bytes = 0
         self.workload = WorkloadStatus("", "")  # only of a producer or consumer
+        self.registry = RegistryStatus("")  # only of a schema registry
 
 
 class PartitionView:
@@ -78,7 +81,7 @@ class PartitionView:
         self.partition = partition
         self.topic = topic
         self.name = f"{topic}-{partition.index}"
-        self.internal = topic in INTERNAL_TOPICS
+        self.internal = topic in HIDDEN_TOPICS
         self.replicas: Sequence[int] = ()
         self.isr: Sequence[int] = ()
         self.elr: Sequence[int] = ()
@@ -199,6 +202,14 @@ class ClusterModel:
                 self._judge(node)
         if events:
             self._add_events(events)
+
+    def see_registry(self, status: RegistryStatus) -> None:
+        """Update the state of the local schema registry."""
+        for node in self.nodes.values():
+            if "registry" in node.seat.actors and status != node.registry:
+                self.version += 1
+                node.registry = status
+                self._judge(node)
 
     def grouped(self, groups: list[GroupView]) -> None:
         """Update the state of groups."""
@@ -346,7 +357,7 @@ class ClusterModel:
         self._controlled(description.controller, description.controller_epoch)
         self.brokers = {broker.broker: broker for broker in description.brokers}
         before, self.partitions = self.partitions, {}
-        for topic in sorted(description.topics, key=lambda topic: (topic.internal, topic.name)):
+        for topic in sorted(description.topics, key=lambda topic: (topic.name in HIDDEN_TOPICS, topic.name)):
             minimum = int(topic.configs.get("min.insync.replicas", "1"))
             for told in topic.partitions:
                 partition = Partition(topic.id, told.index)
@@ -422,7 +433,7 @@ class ClusterModel:
         if node.figure is not None and node.figure.state != "running":
             return node.figure.state
         if node.seat.is_client:
-            return node.workload.state
+            return node.registry.state if "registry" in node.seat.actors else node.workload.state
         if node.gone_at >= 0:
             return "gone"
         if node.heard_at < 0:
@@ -449,7 +460,7 @@ def _is_news(event: RecordedEvent) -> bool:
 
 def _is_internal(event: RecordedEvent) -> bool:
     partition, name = str(event.fields.get("partition", "")), str(event.fields.get("name", ""))
-    return (partition.rpartition("-")[0] or name) in INTERNAL_TOPICS
+    return (partition.rpartition("-")[0] or name) in HIDDEN_TOPICS
 
 
 def _take(view: PartitionView, told: PartitionDescription, at: int) -> None:

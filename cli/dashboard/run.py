@@ -18,6 +18,7 @@ from ...actors.clients.observer import Fact, MetricsReported, NodeDied
 from ...client.observer import Observer
 from ...cluster.directory.event_file import Tails
 from ...cluster.directory.process_usage import ProcessUsages
+from ...cluster.directory.registry_status import read_registry_status
 from ...cluster.workloads.status import read_statuses
 from ...transport.clock import monotonic_ns
 from .controls import Controls
@@ -83,6 +84,8 @@ class Watching:
             self._ticked = now
             if self._formatted is not None:
                 self.room.worked(read_statuses(self._formatted), self._client_events.poll())
+                if registry := read_registry_status(self._formatted):
+                    self.room.see_registry(registry)
             self.room.tick(now)
 
     @property

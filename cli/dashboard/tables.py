@@ -124,6 +124,16 @@ def node_columns(room: ClusterModel) -> list[Column[NodeView]]:
     ]
 
 
+def registry_columns(room: ClusterModel) -> list[Column[NodeView]]:
+    """The columns of the schema registry."""
+    return [
+        *(column._replace(weight=column.weight and 9) for column in node_columns(room)[:5]),
+        Column("REGISTRY", 22, lambda node: node.registry.url),
+        Column("SUBJECTS", 8, lambda node: amount(node.registry.subjects), right=True, weight=2),
+        Column("SCHEMAS", 7, lambda node: amount(node.registry.schemas), right=True, weight=1),
+    ]
+
+
 def client_columns(room: ClusterModel) -> list[Column[NodeView]]:
     """The columns of the table of producers and consumers."""
 

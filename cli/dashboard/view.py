@@ -29,6 +29,7 @@ from .tables import (
     node_columns,
     partition_columns,
     partition_rows,
+    registry_columns,
     row,
 )
 
@@ -156,8 +157,11 @@ def _head(room: ClusterModel, looking: ViewState, width: int, clock: str) -> Lin
 
 def _nodes(room: ClusterModel, looking: ViewState, width: int, height: int) -> list[Line]:
     servers = [node for node in room.nodes.values() if not node.seat.is_client]
-    clients = [node for node in room.nodes.values() if node.seat.is_client]
+    registries = [node for node in room.nodes.values() if "registry" in node.seat.actors]
+    clients = [node for node in room.nodes.values() if node.seat.is_client and node not in registries]
     lines = _node_table(node_columns(room), servers, looking, width, max(3, height // (4 if clients else 3)))
+    if registries:
+        lines += _node_table(registry_columns(room), registries, looking, width, 1)
     if clients:
         lines += _node_table(client_columns(room), clients, looking, width, (height - 12) // 3)
     return lines

@@ -141,7 +141,7 @@ def _cluster_id(config: ClusterConfig, found: dict[int, DirectoryIdentity | None
     unused = all(never_used(config.data_of(node)) for node, _ in known)  # then the first formatting was interrupted
     for node in config.nodes:
         other = found[node.id]
-        if other is None and unused:
+        if other is None and (unused or node.is_registry):  # the schemas are in a topic
             continue
         if other is None or other.cluster_id != identity.cluster_id:
             whose = "nobody yet" if other is None else f"cluster {other.cluster_id}"

@@ -268,3 +268,12 @@ def _pidfd(pid: int) -> int | None:
         return None
     except OSError:  # the kernel does not support it
         return None
+
+
+def write_status_file(path: Path, status: msgspec.Struct) -> None:
+    """Replace a file in RUN in which a node tells commands about its work."""
+    temporary = path.with_name(f"{path.name}-new")
+    with suppress(OSError):  # a full disk must not end the node
+        path.parent.mkdir(exist_ok=True)
+        temporary.write_bytes(msgspec.json.encode(status))
+        temporary.replace(path)

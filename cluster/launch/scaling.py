@@ -50,6 +50,11 @@ def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> Formatted
             raise ClusterRefused(f"the cluster already has a node {node.id}: choose another id.")
         if node.id == 0 and formatted.wanted_level == 1:
             raise ClusterRefused("at cluster level 1 no node may have the id 0: choose another id.")
+        if node.is_registry:
+            raise ClusterRefused(
+                f"node {node.id} would be a registry, not a broker: stop the cluster, and start it with this file or "
+                "with `barnabas up --registry`."
+            )
         if node.is_controller:
             raise ClusterRefused(
                 f"node {node.id} would be a controller, but the controllers of a cluster cannot change: make it a "

@@ -47,7 +47,7 @@ def format_node(config: ClusterConfig, node_id: int, cluster_id: str) -> Formatt
     config = config.with_data(str(Path(config.cluster.data).absolute()))
     stored = read_formatted(Path(config.cluster.data))
     node = _node(config, node_id)
-    config = _kafka_port(kept_ports(config, None if stored is None else stored.config), node_id)
+    config = _client_port(kept_ports(config, None if stored is None else stored.config), node_id)
     _refuse_free_ports(config)
     directory = config.data_of(node)
     here = () if stored is None else stored.here
@@ -118,7 +118,7 @@ def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
             raise ClusterRefused(f"node {node_id} is running already, as process {process.pid}.")
     refuse_if_in_use(node, directory)
     release_for_start(str(directory))
-    config = _kafka_port(kept_ports(config, stored.config), node_id)
+    config = _client_port(kept_ports(config, stored.config), node_id)
     _refuse_free_ports(config)
     links = stored.links if config.cluster.links == "proxied" else None
     if config.cluster.links == "proxied" and links_of(stored.directory) is None:
@@ -151,15 +151,12 @@ def _node(config: ClusterConfig, node_id: int) -> NodeConfig:
         raise ClusterRefused(f"there is no node {node_id} in the configuration, expected one of: {ids}.") from None
 
 
-def _kafka_port(config: ClusterConfig, node_id: int) -> ClusterConfig:
-    """Replace port 0 for this node's Kafka clients by a free port. Other nodes learn it from the controllers."""
-    kafka = config.node(node_id).kafka_endpoint
-    if kafka is None or kafka.port != 0:
-        return config
-    chosen = free_ports([kafka])[0].plain
-    return replace(
-        config, nodes=tuple(replace(node, kafka=chosen) if node.id == node_id else node for node in config.nodes)
-    )
+def _client_port(config: ClusterConfig, node_id: int) -> ClusterConfig:
+    """Replace port 0 for this node's Kafka or HTTP clients by a free port. Other nodes need not know it beforehand."""
+    own = config.node(node_id)
+    address, broadcast, *for_clients = own.endpoints
+    own = own.listening_at([address, broadcast, *free_ports(for_clients)])
+    return replace(config, nodes=tuple(own if node.id == node_id else node for node in config.nodes))
 
 
 def _refuse_free_ports(config: ClusterConfig) -> None:

@@ -4,7 +4,7 @@
     started.troubles                           # a sentence for each node that does not serve
 
 A broker serves when the active controller has unfenced it. The launcher reports this, so the start needs no client and
-does not poll.
+does not poll. A schema registry reports itself that it serves.
 
 A node that cannot start does not stop the others. It reports the reason, and the start continues while the other
 controllers are a majority. Only at the first start of a cluster, one failure ends the whole start: the cluster has no
@@ -101,30 +101,31 @@ class _Startup:
         self._all_nodes = whole  # the start includes all nodes of the cluster
         self._first = first  # no node of the cluster has ever run
         self._brokers = {node.id for node in formatted.config.brokers} & started.keys()
+        self._registries = {node.id for node in formatted.config.nodes if node.is_registry}
         self._failed: dict[int, str] = {}
         self._ended: list[NodeReport] = []
         self._progress: dict[int, str] = {}
         self.waiting = set(started)  # nodes that neither serve nor have ended; a failed node stays until it ends
-        self._early: set[int] = set()  # brokers that cannot serve yet; the start waits only until they listen
+        self._early: set[int] = set()  # nodes that cannot serve yet; the start waits only until they listen
 
     def join(self, earlier: Mapping[int, int], *, serves: bool) -> None:
-        """Add brokers that listen since an earlier start. `serves`: the cluster has enough nodes now."""
+        """Add nodes that listen since an earlier start. `serves`: the cluster has enough nodes now."""
         self._started |= earlier
-        self._brokers |= earlier.keys()
+        self._brokers |= earlier.keys() - self._registries
         if serves:
             self.waiting |= earlier.keys()
         else:
-            self._early = set(self._brokers)
+            self._early = self._brokers | (self._registries & self._started.keys())
 
     def hear(self, report: NodeReport) -> bool:
         """Process a report, and return whether it is about one of these nodes."""
         node = report.node
         if node not in self._started or (report.pid and report.pid != self._started[node]):
             return False
-        if report.kind == "unfenced":
+        if report.kind in ("unfenced", "serving"):
             self.waiting.discard(node)
             self._early.discard(node)
-        elif report.kind == "listening" and (node in self._early or node not in self._brokers):
+        elif report.kind == "listening" and (node in self._early or node not in self._brokers | self._registries):
             self.waiting.discard(node)
         elif report.kind == "progress":
             self._progress[node] = report.text

@@ -34,6 +34,7 @@ from ..directory.process_registry import (
     terminate,
     wait_gone,
 )
+from ..node.registry_libraries import need_libraries
 from .startup import Launching
 
 START_TIMEOUT = 30.0
@@ -48,6 +49,8 @@ def prepare(config: ClusterConfig) -> FormattedCluster:
     """Format the cluster on the disk, so that it can be started. Raises ClusterRefused if it is running or cannot
     start.
     """
+    if config.registry is not None:
+        need_libraries()
     directory = Path(config.cluster.data).absolute()
     running = living(directory)
     supervisor = supervisor_of(directory)

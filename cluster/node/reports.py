@@ -4,7 +4,7 @@ from typing import Literal, Protocol
 
 import msgspec
 
-Kind = Literal["started", "listening", "progress", "unfenced", "failed", "ended"]
+Kind = Literal["started", "listening", "progress", "unfenced", "serving", "failed", "ended"]
 
 
 class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -14,6 +14,7 @@ class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
         listening  the node accepts connections
         progress   how far the start has come
         unfenced   the node's broker serves
+        serving    the node's schema registry serves
         failed     the reason why the node cannot run
         ended      the process has ended
 

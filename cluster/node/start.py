@@ -24,12 +24,14 @@ from ..directory.moved_addresses import moved_addresses
 from .added_brokers import AddedBrokers
 from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
 from .node_actors import BROKER
+from .registry_libraries import need_libraries
 from .reports import NodeReport
 from .slow_inputs import SlowInputs
 from .start_progress import StartProgress
 
 if TYPE_CHECKING:
     from ..workloads.runner import WorkloadRunner
+    from .registry_runner import RegistryRunner
 
 RESERVE = RESERVE_BYTES // 2
 """The part of the broker's reserve that followers leave free. They use the rest to copy what leaders have accepted."""
@@ -52,7 +54,8 @@ def opened_node(
     """Lock the data directory, which the caller has claimed, and assemble the node. Yield its loop, and a function that
     writes an event. `tell` gets the reports for the launcher. `sharers` divide the descriptors of this process.
     """
-    directory = formatted.config.data_of(formatted.config.node(node_id))
+    node = formatted.config.node(node_id)
+    directory = formatted.config.data_of(node)
     budget = descriptor_budget(sharers)
     with ExitStack() as stack:
         disk = stack.enter_context(
@@ -64,20 +67,30 @@ def opened_node(
         made = assemble(formatted, node_id, disk, make_node, events.newest(REMEMBERED))
         progress: list[StartProgress] = []
         workloads: list[WorkloadRunner] = []
+        registry: RegistryRunner | None = None
+        if node.is_registry:
+            need_libraries()
+            from . import registry_runner
+
+            registry = stack.enter_context(closing(registry_runner.RegistryRunner(formatted, node, tell, log)))
 
         def begun(node_loop: NodeLoop) -> None:
             on_start(node_loop)
             tell(NodeReport("listening", node_id))
             progress.append(StartProgress(node_id, made, lambda: system.reads, tell))
-            node = formatted.config.node(node_id)
-            if node.is_client:
+            emit = partial(note, address(made.endpoint, node.actors[0]))
+            if registry is not None:
+                registry.start(emit)
+            if node.has_workload:
                 from ..workloads.runner import WorkloadRunner
 
-                workloads.append(WorkloadRunner(formatted, node, partial(note, address(made.endpoint, node.actors[0]))))
+                workloads.append(WorkloadRunner(formatted, node, emit))
 
         def over(ended: Ended) -> None:
             for watching in progress:
                 watching.close()
+            if registry is not None:
+                registry.stop()
             for workload in workloads:
                 workload.close(graceful=ended.how in GRACEFUL)
 
@@ -88,7 +101,7 @@ def opened_node(
             node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
 
         config = formatted.config
-        place = node_endpoints(config, config.node(node_id))
+        place = node_endpoints(config, node)
         added_brokers = AddedBrokers(place.watch)
         node_loop = NodeLoop(
             made,

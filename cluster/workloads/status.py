@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from ..directory.layout import FormattedCluster
-from ..directory.process_registry import RUN
+from ..directory.process_registry import RUN, write_status_file
 
 
 class WorkloadStatus(msgspec.Struct):
@@ -40,19 +40,14 @@ class WorkloadStatus(msgspec.Struct):
 
 
 def write_status(formatted: FormattedCluster, node: int, status: WorkloadStatus) -> None:
-    path = _path(formatted, node)
-    temporary = path.with_suffix(".workload-new")
-    with suppress(OSError):  # a full disk must not end the workload
-        path.parent.mkdir(exist_ok=True)
-        temporary.write_bytes(msgspec.json.encode(status))
-        temporary.replace(path)
+    write_status_file(_path(formatted, node), status)
 
 
 def read_statuses(formatted: FormattedCluster) -> dict[int, WorkloadStatus]:
     """Return the counts of all producers and consumers that have run on this machine, by node."""
     found = {}
     for node in formatted.config.nodes:
-        if node.is_client:
+        if node.has_workload:
             with suppress(OSError, msgspec.MsgspecError):
                 found[node.id] = msgspec.json.decode(_path(formatted, node.id).read_bytes(), type=WorkloadStatus)
     return found

@@ -242,3 +242,41 @@ def test_nothing_is_left_after_kill_9_of_pytest(tmp_path):
 @given(st.text(max_size=300))
 def test_any_name_of_a_test_gives_a_valid_topic_name(test):
     assert re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9-]{11,80}", unique_name(test))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("tests", "words"),
+    [
+        (
+            """
+            from barnabas import Admin
+
+            def test_first(kafka): pass
+
+            def test_second(kafka, schema_registry):
+                with Admin(kafka) as admin:
+                    assert admin.describe_topics(["_schemas"]) and schema_registry.startswith("http://")
+            """,
+            ["2 passed"],
+        ),
+        (
+            """
+            import pytest
+
+            class TestWithTheirOwn:
+                @pytest.fixture
+                def schema_registry(self): return "a mock"
+
+                def test_mock(self, kafka, schema_registry): pass
+
+            def test_unforeseen(request): request.getfixturevalue("schema_registry")
+            """,
+            ["1 failed, 1 passed", "set the ini option kafka_registry = true"],
+        ),
+    ],
+    ids=["ours", "theirs"],
+)
+def test_the_cluster_of_kafka_has_a_registry_if_a_test_names_our_fixture(tmp_path, tests, words):
+    said = run(tmp_path, tests, ini="kafka_brokers = 1\nkafka_isolation = thread")
+    assert all(each in said for each in words), said

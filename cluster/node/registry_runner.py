@@ -1,0 +1,97 @@
+"""Runs the schema registry on the event loop of its node, so that it pauses and ends with the node."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+
+from ...actors.events.registry import RegistryServing, SchemaDeleted, SchemaRegistered
+from ...actors.kernel import Event
+from ...registry.service import MAX_BODY, RegistryService, refusal
+from ...transport.http_server import HttpServer, Request, Response
+from ..config.settings import NodeConfig
+from ..directory.layout import FormattedCluster
+from ..directory.registry_status import RegistryStatus, write_registry_status
+from .reports import NodeReport
+
+REPORT_S = 1.0
+START_PATIENCE_S = 5.0  # a request waits so long for the start, so that a restart usually costs clients no error
+
+
+class RegistryRunner:
+    """Binds the port when it is created, and raises TransportError if that fails. Call `start` and `stop` on the node's
+    loop, and `close` in any case.
+    """
+
+    _service: RegistryService
+
+    def __init__(
+        self,
+        formatted: FormattedCluster,
+        node: NodeConfig,
+        tell: Callable[[NodeReport], None],
+        log: Callable[[str], None],
+    ) -> None:
+        self._formatted = formatted
+        self._node = node
+        self._tell = tell
+        self._log = log
+        self._status = RegistryStatus(formatted.registry or "")
+        self._serving = asyncio.Event()
+        self._tasks: list[asyncio.Task[None]] = []
+        self._server = HttpServer(self._handle, refusal, MAX_BODY, log)
+        self._server.bind(node.http)
+        write_registry_status(formatted, self._status)
+
+    def start(self, emit: Callable[[Event], None]) -> None:
+        def changed(what: str, subject: str, version: int, schema_id: int) -> None:
+            kind = SchemaRegistered if what == "registered" else SchemaDeleted
+            emit(kind(subject, version, schema_id, cause="a client asked for it"))
+
+        directory = self._formatted.config.data_of(self._node)
+        replicas = min(3, len(self._formatted.config.brokers))  # even if other topics have fewer
+        self._service = RegistryService(self._formatted.bootstrap, directory, changed, replicas)
+        self._tasks = [asyncio.create_task(self._begin(emit)), asyncio.create_task(self._keep_reporting())]
+        for task in self._tasks:  # an exception in a callback ends the node; one in a task would only be logged
+            task.add_done_callback(lambda done: done.cancelled() or done.result())
+
+    def stop(self) -> None:
+        self.close()
+        if self._tasks:
+            for task in self._tasks:
+                task.cancel()
+            self._service.close()
+
+    def close(self) -> None:
+        self._server.close()
+
+    async def _begin(self, emit: Callable[[Event], None]) -> None:
+        await self._server.start()
+        await self._service.start()
+        self._serving.set()
+        self._report()
+        emit(RegistryServing(self._node.id, self._status.url, *self._service.counts, cause="it has read `_schemas`"))
+        self._tell(NodeReport("serving", self._node.id))
+
+    async def _handle(self, request: Request) -> Response:
+        if not self._serving.is_set():
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._serving.wait(), START_PATIENCE_S)
+        return await self._service.handle(request)
+
+    async def _keep_reporting(self) -> None:
+        while True:
+            await asyncio.sleep(REPORT_S)
+            self._report()
+
+    def _report(self) -> None:
+        before, serving, obstacle = self._status, self._serving.is_set(), self._service.obstacle
+        self._status = RegistryStatus(before.url, "serving" if serving else "waiting", *self._service.counts, obstacle)
+        if self._status == before:
+            return
+        write_registry_status(self._formatted, self._status)
+        if obstacle and obstacle != before.obstacle:
+            self._log(f"the registry waits: {obstacle}")
+        if not serving:
+            self._tell(
+                NodeReport("progress", self._node.id, obstacle or f"it has read {self._status.schemas:,} schemas")
+            )
