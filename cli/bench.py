@@ -1,4 +1,4 @@
-"""`bench VERB`: failover, start, idle, produce, consume, latency, speed, kafka, versus, group, scale, growth, moves.
+"""`bench VERB`: the options of all benchmarks.
 
 Each benchmark stops its processes and deletes its data.
 """
@@ -16,7 +16,7 @@ OPERATIONS = ("compaction", "group-describe", "group-join", "producers", "topic-
 
 def register(commands: Commands) -> None:
     verbs = commands.add_group(
-        "bench", help="measure failover, start, idle cost, throughput, latency, groups, scale and moves"
+        "bench", help="measure failover, start, idle cost, throughput, latency, groups, scale, moves and the registry"
     )
 
     failover = verbs.add_parser(
@@ -209,8 +209,21 @@ def register(commands: Commands) -> None:
     moves.add_argument("--size", type=positive, default=1_000, metavar="BYTES", help="size of a value (default: 1000)")
     moves.set_defaults(run=run_moves)
 
+    registry = verbs.add_parser(
+        "registry",
+        help="measure the start and the look-ups of the schema registry",
+        examples="""
+            barnabas bench registry
+        """,
+    )
+    registry.add_argument("--schemas", type=positive, default=10_000, metavar="N", help="default: 10000")
+    registry.add_argument("--seconds", type=seconds, default=5.0, metavar="S", help="of each look-up (default: 5)")
+    registry.add_argument("--times", type=positive, default=5, metavar="N", help="starts of each kind (default: 5)")
+    registry.set_defaults(run=run_registry)
+
     for verb in (failover, start, idle, produce, consume, latency, speed, kafka, versus, group, scale, growth, moves):
         add_json(verb)
+    add_json(registry)
 
 
 def run_failover(arguments: argparse.Namespace) -> int:
@@ -294,5 +307,11 @@ def run_growth(arguments: argparse.Namespace) -> int:
 
 def run_moves(arguments: argparse.Namespace) -> int:
     from ..bench.reassignment import run
+
+    return run(arguments)
+
+
+def run_registry(arguments: argparse.Namespace) -> int:
+    from ..bench.registry import run
 
     return run(arguments)
