@@ -2,7 +2,7 @@
 
 The runtime files are always in the cluster's data directory (`--data`), so that commands find the broker there. The
 node's data is where the replaced image would have it: in `log.dirs`, or else in a volume that is mounted at a usual
-place. Without either it is in DATA/node-ID.
+place. Without either it is in DATA/node-ID. A schema registry has its few files in DATA/registry.
 """
 
 import os
@@ -15,9 +15,10 @@ from ...client.user_text import NotText, read_properties
 from ...storage.identity import IDENTITY, DirectoryIdentity
 from ..config.addresses import Endpoint, free_ports
 from ..config.link_ports import LOOPBACK
+from ..config.overrides import with_registry
 from ..config.settings import ClusterConfig, NodeConfig
 from ..config.toml_files import ConfigError
-from ..directory.formatting import identity_in, make_identity, new_id
+from ..directory.formatting import data_names, identity_in, make_identity, new_id
 from ..directory.layout import RUNTIME_FILE, ClusterRefused, FormattedCluster, Listener, read_formatted
 from ..directory.process_registry import living
 from .kafka_environment import Service
@@ -26,6 +27,8 @@ from .supervisor import prepare
 
 IMAGE_ROOT = "BARNABAS_IMAGE_ROOT"
 """The image sets this variable to `/`. Without it, the paths below belong to other programs, and are not looked at."""
+
+REGISTRY = "registry"
 
 VOLUMES = {
     "var/lib/kafka/data": "var/lib/kafka/data",  # Confluent and Apache
@@ -75,13 +78,18 @@ def mounted_volume(environment: Mapping[str, str]) -> str | None:
     return next(found, None)
 
 
-def prepare_broker(service: Service, data: Path, say: Callable[[str], None]) -> FormattedCluster:
-    """Format the cluster of one node. `say` gets a sentence for each variable that the stored data overrules, and one
-    if the records of the last start are missing. Raises ClusterRefused.
+def prepare_broker(
+    service: Service, data: Path, say: Callable[[str], None], http: Endpoint | None = None
+) -> FormattedCluster:
+    """Format the cluster of one broker, with a schema registry at `http` if that is given. `say` gets a sentence for
+    each variable that the stored data overrules, and one if the records of the last start are missing. Raises
+    ClusterRefused.
     """
     stored = read_formatted(data)
     config = service.config.with_data(str(data))
     if stored is not None:
+        servers = tuple(node for node in stored.config.nodes if not node.is_registry)
+        stored = replace(stored, config=replace(stored.config, nodes=servers))
         config = config.with_level(stored.config.cluster.level)
     node = _placed(config, service.log_dir, stored, say)
     directory = config.data_of(node)
@@ -102,9 +110,23 @@ def prepare_broker(service: Service, data: Path, say: Callable[[str], None]) -> 
     config = replace(config, nodes=(node,))
     if stored is None and identity is None:
         name_cluster(config, service.cluster_id)
+    if http is not None:
+        registry = replace(with_registry(config).nodes[1], http=http.plain, data=str(data / REGISTRY))
+        config = replace(config, nodes=(node, registry))
+        if stored is None or registry.id not in stored.directories:
+            _forget_registry(data / REGISTRY)
     first = service.listeners[0]
     formatted = _prepared(config, replace(node, kafka=first.address, advertised=first.advertised), service.listeners)
     return _ContainerCluster(**asdict(formatted), listeners=service.listeners)
+
+
+def _forget_registry(directory: Path) -> None:
+    """Remove the files that the registry of an earlier cluster has left. They hold no schemas."""
+    from ...registry.highest_id import HIGHEST_ID_FILE
+
+    if data_names(directory) <= {IDENTITY, HIGHEST_ID_FILE}:
+        for name in data_names(directory):
+            (directory / name).unlink()
 
 
 def name_cluster(config: ClusterConfig, cluster_id: str | None) -> None:
@@ -146,10 +168,11 @@ def _is_outdated(stored: FormattedCluster, node: NodeConfig, identity: Directory
 
 def _prepared(config: ClusterConfig, node: NodeConfig, listeners: tuple[Listener, ...]) -> FormattedCluster:
     """Format the cluster. The configuration has only the first listener, so a free port may be that of another."""
-    formatted = prepare(replace(config, nodes=(node,)))
+    nodes = (node, *config.nodes[1:])
+    formatted = prepare(replace(config, nodes=nodes))
     taken = [Endpoint(LOOPBACK, int(listener.address.rpartition(":")[2])) for listener in listeners]
-    [chosen] = formatted.config.nodes
-    if {chosen.endpoint, chosen.broadcast_endpoint}.isdisjoint(taken):
+    if all({each.endpoint, each.broadcast_endpoint}.isdisjoint(taken) for each in formatted.config.nodes):
         return formatted
-    address, broadcast, *_ = free_ports([node.endpoint, node.broadcast_endpoint, *taken])
-    return prepare(replace(config, nodes=(replace(node, address=str(address), broadcast=str(broadcast)),)))
+    free = iter(free_ports([*(endpoint for each in nodes for endpoint in each.endpoints[:2]), *taken]))
+    moved = (replace(each, address=str(next(free)), broadcast=str(next(free))) for each in nodes)
+    return prepare(replace(config, nodes=tuple(moved)))
