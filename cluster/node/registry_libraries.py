@@ -4,11 +4,19 @@ from importlib.util import find_spec
 
 from ..directory.layout import ClusterRefused
 
-MODULES = ("h11", "avro", "fastavro", "jsonschema", "jsoncompat", "google.protobuf", "grpc_tools")
+MODULES = {
+    "h11": "h11",
+    "jsonschema": "jsonschema",
+    "google-re2": "re2",
+    "protobuf": "google.protobuf",
+    "grpcio-tools": "grpc_tools",
+    "googleapis-common-protos": "google.type",
+}
+"""A module of each package of the extra."""
 
 
 def missing_libraries() -> list[str]:
-    return [name for name in MODULES if not (find_spec(name.partition(".")[0]) and find_spec(name))]
+    return [name for name, module in MODULES.items() if not (find_spec(module.partition(".")[0]) and find_spec(module))]
 
 
 def need_libraries() -> None:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
 import sys
-from contextlib import closing
-from http.client import HTTPConnection
+import tomllib
+from pathlib import Path
 
 import pytest
 
@@ -27,21 +28,19 @@ from barnabas.cluster.launch.scaling import added
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import stop
 from barnabas.cluster.node import registry_libraries
+from support.registry import Rest, record
 
 BROKER = '[[node]]\nid = 1\naddress = "127.0.0.1:7001"\nbroadcast = 7002\n'
 REGISTRY = '[[node]]\nid = 2\nactors = ["registry"]\n'
 INSECURE = "[cluster]\ninsecure = true\n"
 
 
-def call(url, path, body=None):
-    with closing(HTTPConnection(url.removeprefix("http://"), timeout=60)) as connection:
-        connection.request("GET" if body is None else "POST", path, body and json.dumps(body))
-        return json.load(connection.getresponse())
+def subjects(url):
+    return Rest(url)("GET", "/subjects")
 
 
 def register(url, name):
-    schema = json.dumps({"type": "enum", "name": name, "symbols": ["A"]})
-    return call(url, f"/subjects/{name}/versions", {"schema": schema})["id"]
+    return Rest(url).register(name, record(name))
 
 
 def barnabas(*words, code=0):
@@ -112,10 +111,16 @@ def test_a_cluster_gets_a_registry_keeps_its_port_and_loses_it_without_a_trace(t
 
 
 def test_missing_libraries_get_one_sentence_before_anything_is_stored(tmp_path, monkeypatch):
-    monkeypatch.setattr(registry_libraries, "MODULES", ("h11", "no_such.library"))
-    with pytest.raises(ClusterRefused, match=r"needs no_such.library: pip install 'barnabas\[registry\]'$"):
+    monkeypatch.setattr(registry_libraries, "MODULES", {"h11": "h11", "absent": "no_such.library"})
+    with pytest.raises(ClusterRefused, match=r"needs absent: pip install 'barnabas\[registry\]'$"):
         Cluster(1, registry=True, data=tmp_path).start()
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_check_knows_every_library_of_the_extra():
+    project = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text())["project"]
+    extra = {re.split("[<>=]", line)[0] for line in project["optional-dependencies"]["registry"]}
+    assert registry_libraries.MODULES.keys() == extra
 
 
 # --- Cluster ---
@@ -131,16 +136,16 @@ def test_schemas_live_through_kills_forks_and_restores(brokers, isolation):
         assert [event.sentence for event in events.poll()] == ["schema 1 is version 1 of a"]
         cluster.kill(node)
         with pytest.raises(ConnectionRefusedError):
-            call(url, "/subjects")
+            subjects(url)
         cluster.restart(node)
         assert [event.fields["schemas"] for event in events.poll()] == [1]
         with cluster.snapshot() as snapshot:
             assert register(url, "b") == 2
             with Cluster.fork(snapshot) as fork:
                 assert fork.registry != url
-                assert call(fork.registry, "/subjects") == ["a"]
+                assert subjects(fork.registry) == ["a"]
             cluster.restore(snapshot)
-        assert call(url, "/subjects") == ["a"]
+        assert subjects(url) == ["a"]
         assert register(url, "c") == 3
 
 
@@ -190,7 +195,7 @@ def test_commands_add_show_kill_and_restart_the_registry(tmp_path):
         assert "node 2" in barnabas("chaos", "kill", "registry", *data)
         assert [process.node for process in living(tmp_path)] == [1]
         barnabas("restart", 2, *data)
-        assert call(url, "/subjects") == ["a"]
+        assert subjects(url) == ["a"]
         assert f"registry 2 serves at {url}: 1 subject, 1 schema\n" in barnabas("ps", *data)
         barnabas("dashboard", "--snapshot", tmp_path / "screen.txt", "--size", "120x40", *data)
         screen = (tmp_path / "screen.txt").read_text()
@@ -264,7 +269,7 @@ def test_a_container_keeps_its_schemas_in_the_volume_of_its_broker_and_ends_with
         ) as container:
             try:
                 assert any("node 2 serves" in line for line in container.stdout)
-                assert (call(url, "/subjects"), register(url, "s")) == (before, 1)
+                assert (subjects(url), register(url, "s")) == (before, 1)
                 living(tmp_path / data)[victim - 1].signal(signal.SIGTERM if victim == 1 else signal.SIGKILL)
                 assert (container.wait(60), living(tmp_path / data)) == (victim - 1, [])
             finally:
