@@ -18,7 +18,10 @@ from .subjects import Subjects
 MAX_REFERENCES = 1_000  # large projects have some hundred files of Protobuf
 MAX_REFERENCED_TEXT = 8 << 20  # characters; a parsed schema needs many times the memory of its text
 CACHED_TEXT = 8 << 20  # characters of the remembered schemas and their references
-ENTRY_COST = 2_000  # a small schema counts like a text of this length
+ENTRY_COST = {
+    "PROTOBUF": 30_000
+}  # characters that a schema counts beside its text: it has a copy of each built-in import
+OTHER_ENTRY_COST = 2_000
 
 
 def sources_of(subjects: Subjects, references: Sequence[Reference]) -> tuple[Source, ...]:
@@ -44,6 +47,10 @@ def sources_of(subjects: Subjects, references: Sequence[Reference]) -> tuple[Sou
         if any(inner in begun and inner not in sources for inner in version.references):
             raise invalid(f"its references form a circle at '{reference.subject}'.")
         waiting += reversed(version.references)
+    last = {reference.name: reference for reference in sources}
+    for reference in references:  # if a name stands for two versions, the schema's own comes last, and so counts
+        if last[reference.name] != reference:
+            sources[reference] = sources.pop(reference)
     return tuple(sources.values())
 
 
@@ -73,7 +80,12 @@ class ParsedSchemas:
                 schema = await asyncio.to_thread(_parse_whole, *key)
             except InvalidSchema as error:
                 raise invalid(str(error)) from None
-            size = ENTRY_COST + len(text) + sum(len(source.text) for source in key[2])
+            size = (
+                ENTRY_COST.get(kind, OTHER_ENTRY_COST)
+                + len(text)
+                + len(schema.text)
+                + sum(len(source.text) for source in key[2])
+            )
             while self._cache and self._size + size > CACHED_TEXT:
                 self._size -= self._cache.popitem(last=False)[1][1]
             if key not in self._cache:  # another request may have been faster

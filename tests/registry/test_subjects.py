@@ -114,6 +114,16 @@ def test_each_needed_schema_is_listed_once_and_after_those_that_it_needs():
         sources_of(*chain(9, "x" * (MAX_REFERENCED_TEXT // 8)))
 
 
+def test_of_two_versions_with_one_name_the_one_that_the_schema_names_comes_last():
+    old, new = Reference("base", "base", 1), Reference("base", "base", 2)
+    subjects = state(version("base", 1, 1, "old"), version("base", 2, 2, "new"), version("middle", 1, 3, "middle", old))
+    assert [source.text for source in sources_of(subjects, [new, Reference("m", "middle", 1)])] == [
+        "old",
+        "middle",
+        "new",
+    ]
+
+
 def test_a_circle_in_the_topic_is_refused():
     subjects = state(
         version("a", 1, 1, '"a"', Reference("b", "b", 1)), version("b", 1, 2, '"b"', Reference("a", "a", 1))
