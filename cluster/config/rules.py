@@ -65,6 +65,10 @@ def _registry(config: ClusterConfig) -> Iterator[Problem]:
             yield Problem(path, "`actors` in [[node]] has a registry beside another actor, expected a node for each")
         elif first is not None:
             yield Problem(path, "`actors` in [[node]] has a registry as on line {other}, expected at most one", first)
+        elif config.level == 1:
+            yield Problem(
+                path, "the cluster has a registry, which release 0.2.0 cannot read; expected a `level` above 1"
+            )
         else:
             first = path
 

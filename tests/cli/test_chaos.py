@@ -90,7 +90,7 @@ def test_targets_are_told_in_words(text: str, target: FaultTarget) -> None:
 
 @pytest.mark.parametrize("text", ["-1", "", "leader:a", "leader:/1", "leader:a/b", "everybody"])
 def test_what_is_no_target_is_said_to_be_none(text: str) -> None:
-    assert str(parse(text)).endswith("controller, broker, producer, consumer or random")
+    assert str(parse(text)).endswith("controller, broker, producer, consumer, registry or random")
 
 
 def test_the_same_seed_plans_the_same_blows_and_another_one_others() -> None:

@@ -281,7 +281,7 @@ REFUSALS = {
     "an_actor_that_does_not_exist": (
         "[[node]]\nid = 1\nactors = [\n  'broker',\n  'controler',\n]\n",
         'c.toml, line 3: `actors` in [[node]] is ["broker", "controler"], expected an array of "controller" and '
-        '"broker", at least one of them, or ["producer"] or ["consumer"].',
+        '"broker", at least one of them, or ["producer"], ["consumer"] or ["registry"].',
     ),
     "a_message_larger_than_kafka_allows": (
         "[topic_defaults]\nmax_message_bytes = 3_000_000_000\n" + ONE_NODE,

@@ -69,6 +69,7 @@ def ports(count):
         (BROKER + REGISTRY + 'http = "*:8081"', "without a password"),
         (INSECURE + BROKER + REGISTRY + 'http = "*:0"', "expected a port from 1"),
         (BROKER + REGISTRY + "workload = { rate = 1 }", "has a `workload`"),
+        ("[cluster]\nlevel = 1\n" + BROKER + REGISTRY, "0.2.0 cannot read"),
         (BROKER + REGISTRY + "kafka = 9092", "without a broker"),
     ],
 )
