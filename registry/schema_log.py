@@ -89,8 +89,10 @@ class SchemaLog:
                     self.obstacle = str(error)
                     await asyncio.sleep(RETRY_S)
         finally:
-            await producer.close(0)
-            await consumer.close(0)
+            try:
+                await producer.close(0)
+            finally:  # the end of the node's loop cancels this task a second time
+                await consumer.close(0)
 
     async def _poll(self, consumer: AsyncConsumer) -> None:
         for record in await consumer.poll(PATIENCE_S, 2_000):

@@ -250,15 +250,20 @@ def test_any_name_of_a_test_gives_a_valid_topic_name(test):
     [
         (
             """
+            import pytest
             from barnabas import Admin
 
             def test_first(kafka): pass
+
+            @pytest.mark.kafka_cluster(brokers=1, registry=True)
+            def test_own(kafka_cluster, schema_registry):
+                assert kafka_cluster.registry != schema_registry
 
             def test_second(kafka, schema_registry):
                 with Admin(kafka) as admin:
                     assert admin.describe_topics(["_schemas"]) and schema_registry.startswith("http://")
             """,
-            ["2 passed"],
+            ["3 passed"],
         ),
         (
             """

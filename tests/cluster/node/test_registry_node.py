@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import tomllib
 from pathlib import Path
 
@@ -28,6 +29,7 @@ from barnabas.cluster.launch.scaling import added
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import stop
 from barnabas.cluster.node import registry_libraries
+from support.real_clusters import eventually
 from support.registry import Rest, record
 
 BROKER = '[[node]]\nid = 1\naddress = "127.0.0.1:7001"\nbroadcast = 7002\n'
@@ -129,6 +131,7 @@ def test_the_check_knows_every_library_of_the_extra():
 
 @pytest.mark.parametrize(("brokers", "isolation"), [(1, "thread"), pytest.param(3, "process", marks=pytest.mark.long)])
 def test_schemas_live_through_kills_forks_and_restores(brokers, isolation):
+    before = set(threading.enumerate())
     with Cluster(brokers, registry=True, isolation=isolation) as cluster:
         url, node = cluster.registry, brokers + 1
         events = Tails({node: cluster.directory / f"node-{node}"})
@@ -148,6 +151,7 @@ def test_schemas_live_through_kills_forks_and_restores(brokers, isolation):
             cluster.restore(snapshot)
         assert subjects(url) == ["a"]
         assert register(url, "c") == 3
+    assert eventually(lambda: set(threading.enumerate()) <= before)
 
 
 @pytest.mark.long
