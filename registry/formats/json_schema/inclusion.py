@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import islice
+from typing import NamedTuple
 
 from ..json_text import PROBLEMS_TOLD, TOO_COMPLEX, Budget, Json, TooComplex, field_at, problem, short, shown
 from .bounds import broken_bounds
@@ -22,14 +23,22 @@ from .validation import Undecided, Validation
 
 _Case = tuple[Node, ...]
 _ONLY = {kind: Node(kind, type=frozenset([kind])) for kind in TYPES}
+_VALUE_RULES = {"enum": "ENUM_ARRAY_NARROWED", "anyOf": "SUM_TYPE_NARROWED", "oneOf": "SUM_TYPE_NARROWED"}
 _ALL_VALUES: dict[str, list[Json]] = {"null": [None], "boolean": [False, True]}
+
+
+class _Problem(NamedTuple):
+    path: str
+    rule: str
+    sentence: str
 
 
 def problems(reader: Node, writer: Node) -> list[str]:
     try:
-        return _Inclusion().problems(reader, (writer,), "")
+        found = _Inclusion().problems(reader, (writer,), "")
     except (TooComplex, RecursionError):
         return [TOO_COMPLEX]
+    return [problem(field_at(path), rule, sentence) for path, rule, sentence in found]
 
 
 class _Inclusion:
@@ -37,31 +46,34 @@ class _Inclusion:
         self._budget = Budget()
         self._validation = Validation(self._budget)
         self._same = Sameness(self._budget).same
-        self._failed: dict[tuple[Node, _Case], list[str]] = {}
+        self._failed: dict[tuple[Node, _Case], tuple[str, list[_Problem]]] = {}  # with the path that led there first
         self._assumed: dict[tuple[Node, _Case], None] = {}  # shown or being shown, in that order
 
-    def problems(self, reader: Node, writers: Iterable[Node], path: str) -> list[str]:
+    def problems(self, reader: Node, writers: Iterable[Node], path: str) -> list[_Problem]:
         """A recursive schema leads back to the same question, whose answer is then assumed to be yes. If it turns out
         to be no, all that was shown meanwhile is forgotten.
         """
         self._budget.spend(3)
+        path = short(path)
         key = reader, tuple(dict.fromkeys(node for node in writers if node))
         if not reader or key in self._assumed or any(self._same(reader, node) for node in key[1]):
             return []
         if key not in self._failed:
             before = len(self._assumed)
             self._assumed[key] = None
-            found: dict[str, None] = {}
+            found: dict[_Problem, None] = {}
             for case in self._cases((), key[1]):
-                found.update(dict.fromkeys(islice(self._case(reader, case, short(path)), PROBLEMS_TOLD)))
+                found.update(dict.fromkeys(islice(self._case(reader, case, path), PROBLEMS_TOLD)))
                 if len(found) >= PROBLEMS_TOLD:
                     break
             if not found:
                 return []
             while len(self._assumed) > before:
                 self._assumed.popitem()
-            self._failed[key] = list(found)[:PROBLEMS_TOLD]
-        return self._failed[key]
+            self._failed[key] = path, list(found)[:PROBLEMS_TOLD]
+        first, known = self._failed[key]
+        self._budget.spend(len(known))
+        return [one._replace(path=short(path + one.path.removeprefix(first))) for one in known]
 
     def _cases(self, chosen: _Case, more: Iterable[Node]) -> Iterator[_Case]:
         nodes = dict.fromkeys(chosen)
@@ -80,7 +92,7 @@ class _Inclusion:
                     return
         yield tuple(nodes)
 
-    def _case(self, reader: Node, case: _Case, path: str) -> Iterator[str]:
+    def _case(self, reader: Node, case: _Case, path: str) -> Iterator[_Problem]:
         if any(self._same(reader, node) for node in case):
             return
         listed = [node["enum"] for node in case if "enum" in node]
@@ -95,34 +107,36 @@ class _Inclusion:
             if kind in _ALL_VALUES:
                 yield from self._values(reader, case, _ALL_VALUES[kind], path)
             elif "enum" in reader:
-                yield _at(path, "ENUM_ADDED", "the reader allows only listed values, and the writer others too")
+                yield _Problem(path, "ENUM_ADDED", "the reader allows only listed values, and the writer others too")
             else:
                 narrowed = (*case, _ONLY[kind]) if len(kinds) > 1 else case
                 yield from self._combinations(reader, narrowed, kind, path)
-                yield from (_at(path, *broken) for broken in broken_bounds(reader, case, kind))
+                yield from (_Problem(path, *broken) for broken in broken_bounds(reader, case, kind))
                 if kind == "array":
                     yield from self._array(reader, case, path)
                 elif kind == "object":
                     yield from self._object(reader, narrowed, path)
 
-    def _values(self, reader: Node, case: _Case, values: Iterable[Json], path: str) -> Iterator[str]:
+    def _values(self, reader: Node, case: _Case, values: Iterable[Json], path: str) -> Iterator[_Problem]:
         for value in values:
             try:
                 error = self._validation.error(reader, value)
                 if error is not None and not any(self._validation.error(node, value) for node in case):
-                    rule = "ENUM_ARRAY_NARROWED" if error.validator == "enum" else "TYPE_NARROWED"
-                    yield _at(path, rule, f"the writer allows {shown(value)}, against the reader's `{error.validator}`")
+                    rule = _VALUE_RULES.get(str((error.parent or error).validator), "TYPE_NARROWED")
+                    yield _Problem(
+                        path, rule, f"the writer allows {shown(value)}, against the reader's `{error.validator}`"
+                    )
             except Undecided as undecided:
                 yield _undecided(path, undecided.args[0])
 
-    def _combinations(self, reader: Node, case: _Case, kind: str, path: str) -> Iterator[str]:
+    def _combinations(self, reader: Node, case: _Case, kind: str, path: str) -> Iterator[_Problem]:
         for part in reader.get("allOf", ()):
             yield from self.problems(part, case, path)
         for keyword in ("anyOf", "oneOf"):
             if keyword in reader:
                 yield from self._some_branch(reader[keyword], case, kind, path)
         if "not" in reader and not self._excludes(case, reader["not"], kind, path):
-            yield _at(path, "NOT_TYPE_EXTENDED", "the reader's `not` excludes values that the writer may allow")
+            yield _Problem(path, "NOT_TYPE_EXTENDED", "the reader's `not` excludes values that the writer may allow")
         if "if" in reader:
             twins = [node for node in case if "if" in node and self._same(node["if"], reader["if"])]
             if not self._excludes(case, reader["if"], kind, path):
@@ -135,7 +149,7 @@ class _Inclusion:
             return True
         return any(not self.problems(excluded, [unwanted], path) for excluded in _all(case, "not"))
 
-    def _some_branch(self, branches: list[Node], case: _Case, kind: str, path: str) -> list[str]:
+    def _some_branch(self, branches: list[Node], case: _Case, kind: str, path: str) -> list[_Problem]:
         """Return nothing if a branch accepts the case, and otherwise the problems of the most similar branch."""
         self._budget.spend(len(branches) // 4)
         places = {node.place for node in case}
@@ -145,10 +159,10 @@ class _Inclusion:
                 failures.append(self.problems(branch, case, path))
                 if not failures[-1]:
                     break
-        none = [_at(path, "SUM_TYPE_NARROWED", f"none of the reader's alternatives accepts the writer's {kind}")]
+        none = [_Problem(path, "SUM_TYPE_NARROWED", f"none of the reader's alternatives accepts the writer's {kind}")]
         return min(failures, key=len, default=none)
 
-    def _array(self, reader: Node, case: _Case, path: str) -> Iterator[str]:
+    def _array(self, reader: Node, case: _Case, path: str) -> Iterator[_Problem]:
         reader = self._evaluated(reader, "unevaluatedItems")
         case = tuple(self._evaluated(node, "unevaluatedItems") for node in case)
         listed = max(len(node.get("prefixItems", ())) for node in (reader, *case))
@@ -167,11 +181,11 @@ class _Inclusion:
             for node in case
             if "contains" in node
         ):
-            yield _at(path, "CONTAINS_NARROWED", "the writer does not guarantee the reader's `contains`")
+            yield _Problem(path, "CONTAINS_NARROWED", "the writer does not guarantee the reader's `contains`")
         if "unevaluatedItems" in reader:
             yield _undecided(path, "unevaluatedItems")
 
-    def _object(self, reader: Node, case: _Case, path: str) -> Iterator[str]:
+    def _object(self, reader: Node, case: _Case, path: str) -> Iterator[_Problem]:
         reader = self._evaluated(reader, "unevaluatedProperties")
         writers = tuple(self._evaluated(node, "unevaluatedProperties") for node in case)
         names = dict.fromkeys(name for node in (reader, *writers) for name in node.get("properties", ()))
@@ -185,7 +199,7 @@ class _Inclusion:
         for name in reader.get("required", ()):
             if name not in required and not reader.get("properties", {}).get(name, ANYTHING).has_default:
                 sentence = "the reader requires it without a default, and the writer may leave it out"
-                yield _at(f"{path}.{name}", "REQUIRED_ATTRIBUTE_ADDED", sentence)
+                yield _Problem(f"{path}.{name}", "REQUIRED_ATTRIBUTE_ADDED", sentence)
         yield from self._other_properties(reader, writers, path)
         yield from self._dependencies(reader, case, required, path)
         if "propertyNames" in reader:
@@ -194,21 +208,21 @@ class _Inclusion:
         if "unevaluatedProperties" in reader:
             yield _undecided(path, "unevaluatedProperties")
 
-    def _property(self, reader: Node, case: _Case, name: str, path: str) -> Iterator[str]:
+    def _property(self, reader: Node, case: _Case, name: str, path: str) -> Iterator[_Problem]:
         written = [inner for node in case for inner in self._validation.of_property(node, name)]
         declared = any(name in node.get("properties", ()) for node in case)
         for expected in self._validation.of_property(reader, name):
             found = self.problems(expected, written, path)
             if found and not declared and not any(written):
                 sentence = "the writer lacks it and does not forbid additional properties, so it may have any value"
-                yield _at(path, "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", sentence)
+                yield _Problem(path, "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", sentence)
             elif found and expected is NOTHING:
                 sentence = "the writer has it, and the reader forbids it"
-                yield _at(path, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", sentence)
+                yield _Problem(path, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", sentence)
             else:
                 yield from found
 
-    def _other_properties(self, reader: Node, case: _Case, path: str) -> Iterator[str]:
+    def _other_properties(self, reader: Node, case: _Case, path: str) -> Iterator[_Problem]:
         """Compare the properties that neither side names."""
         always = _all((node for node in case if not node.get("patternProperties")), "additionalProperties")
         writer = next((node for node in case if node.get("patternProperties")), ANYTHING)
@@ -224,16 +238,16 @@ class _Inclusion:
             found = self.problems(expected, [*always, inner], f"{path}.*")
             if found and expected is NOTHING:
                 sentence = "the writer allows additional properties, and the reader forbids them"
-                found = [_at(path, "ADDITIONAL_PROPERTIES_REMOVED", sentence)]
+                found = [_Problem(path, "ADDITIONAL_PROPERTIES_REMOVED", sentence)]
             yield from found
 
-    def _dependencies(self, reader: Node, case: _Case, required: set[str], path: str) -> Iterator[str]:
+    def _dependencies(self, reader: Node, case: _Case, required: set[str], path: str) -> Iterator[_Problem]:
         for name, needed in reader.get("dependentRequired", {}).items():
             given = {other for known in _all(case, "dependentRequired") for other in known.get(name, ())}
             self._budget.spend(len(case) + len(needed) + len(given))
             if lacking := [other for other in needed if other not in given and other not in required]:
                 sentence = f"with it the reader requires `{short(lacking[0])}`, and the writer does not"
-                yield _at(f"{path}.{name}", "DEPENDENCY_ARRAY_EXTENDED", sentence)
+                yield _Problem(f"{path}.{name}", "DEPENDENCY_ARRAY_EXTENDED", sentence)
         for name, expected in reader.get("dependentSchemas", {}).items():
             holding = [known[name] for known in _all(case, "dependentSchemas") if name in known]
             yield from self.problems(expected, (*case, *holding), path)
@@ -281,16 +295,12 @@ def _referred(node: Node) -> Node:
     return found
 
 
-def _type_problem(reader: Node, kinds: list[str], lacking: list[str], path: str) -> str:
+def _type_problem(reader: Node, kinds: list[str], lacking: list[str], path: str) -> _Problem:
     named = [kind for kind in lacking if kind != "integer" or "number" not in lacking]
     accepted = " or ".join(sorted(reader["type"])) or "nothing"
     rule = "TYPE_CHANGED" if kinds == lacking else "TYPE_NARROWED"
-    return _at(path, rule, f"the writer allows {' or '.join(named)}, and the reader only {accepted}")
+    return _Problem(path, rule, f"the writer allows {' or '.join(named)}, and the reader only {accepted}")
 
 
-def _undecided(path: str, what: str) -> str:
-    return _at(path, "UNDECIDED", f"the registry cannot tell whether this change keeps to `{short(what)}`")
-
-
-def _at(path: str, rule: str, sentence: str) -> str:
-    return problem(field_at(path), rule, sentence)
+def _undecided(path: str, what: str) -> _Problem:
+    return _Problem(path, "UNDECIDED", f"the registry cannot tell whether this change keeps to `{short(what)}`")
