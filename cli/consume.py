@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from .common.arguments import Commands, WrongUsage, add_cluster, admin_of, bootstrap_of, positive, seconds, whole
+from .common.registry_options import add_registry
 from .common.templates import separator, template
 from .common.time_arguments import as_datetime, moment
 
@@ -36,6 +37,7 @@ def register(commands: Commands) -> None:
             barnabas consume orders --format '{time} {key}: {value}'     see below
             barnabas consume orders --json | barnabas produce copy --json
             barnabas consume orders --group billing                      as a member of a group
+            barnabas consume orders --decode                             Avro or Protobuf as JSON
         """,
         notes="A FORMAT has {topic}, {partition}, {offset}, {timestamp} (milliseconds since 1970), {time}, {key},\n"
         "{value} and {headers} in it; \\t and \\n are a tab and a new line.",
@@ -66,7 +68,9 @@ def register(commands: Commands) -> None:
     end.add_argument("--to-end", action="store_true", help="end after the last record that exists at the start")
     end.add_argument("--max-messages", "-n", type=positive, metavar="N", help="end after this many records")
     end.add_argument("--timeout", type=seconds, metavar="SECONDS", help="end when no record arrives for this long")
-    shape = consume.add_argument_group("output format").add_mutually_exclusive_group()
+    output = consume.add_argument_group("output format")
+    output.add_argument("--decode", action="store_true", help="show keys and values that have a schema id as JSON")
+    shape = output.add_mutually_exclusive_group()
     shape.add_argument(
         "--key-separator",
         type=separator,
@@ -76,6 +80,7 @@ def register(commands: Commands) -> None:
     shape.add_argument("--format", metavar="FORMAT", help="see below")
     shape.add_argument("--json", action="store_true", help="print a JSON object with all fields for each record")
     add_cluster(consume)
+    add_registry(consume)
     consume.set_defaults(run=run_consume)
 
 
@@ -87,9 +92,15 @@ def run_consume(arguments: argparse.Namespace) -> int:
                 raise WrongUsage(
                     f"--{name.replace('_', '-')} cannot be used with --group: each member reads only its own partitions"
                 )
+    if arguments.registry is not None and not arguments.decode:
+        raise WrongUsage("--registry needs --decode")
     start, last = _start(arguments)
     line = _line(arguments)
     bootstrap = bootstrap_of(arguments)
+    if arguments.decode:
+        from .common.framed_records import decoding
+
+        line = decoding(arguments, line)
     from ..client import Consumer
 
     if arguments.group is not None:
@@ -135,6 +146,7 @@ def _start(arguments: argparse.Namespace) -> "tuple[Where, int]":
 
 
 def _print(consumer: "Consumer", arguments: argparse.Namespace, line: Line, last: int) -> None:
+    from ..client.errors import BarnabasError
     from .common.progress import ProgressLine
 
     left: int | None = arguments.max_messages
@@ -157,7 +169,12 @@ def _print(consumer: "Consumer", arguments: argparse.Namespace, line: Line, last
         for record in records:
             if ends is not None and record.offset >= ends[record.topic, record.partition]:
                 continue
-            shown = line(record) + b"\n"
+            try:
+                shown = line(record) + b"\n"
+            except BarnabasError:  # the registry has failed; a group must not commit what was not printed
+                for unread in reversed(records[records.index(record) :]):
+                    consumer.seek(unread.topic, unread.partition, unread.offset)
+                raise
             out.write(shown)
             progress.add(1, len(shown))
             if left is not None:

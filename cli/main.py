@@ -30,12 +30,12 @@ NOTES = """Commands find the cluster by --bootstrap, by --data, by the variable 
 TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
-    "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "delete_records", "brokers",
-    "reassign", "elections", "events", "explain", "trace", "dashboard", "chaos.command", "verify", "simulate.command",
-    "demo", "learn", "bench", "completion",
+    "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "schemas", "delete_records",
+    "brokers", "reassign", "elections", "events", "explain", "trace", "dashboard", "chaos.command", "verify",
+    "simulate.command", "demo", "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
-_OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "topic": "topics"}
+_OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "schema": "schemas", "topic": "topics"}
 
 # Exceptions with a sentence for users. Only modules that are already imported can have raised one.
 _REFUSALS = (

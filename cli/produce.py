@@ -12,7 +12,7 @@ import select
 import sys
 import threading
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -21,12 +21,14 @@ from ..storage.limits import MAX_BATCH
 from .common.arguments import Commands, WrongUsage, add_cluster, bootstrap_of, positive, seconds, whole
 from .common.output import counted
 from .common.progress import ProgressLine
+from .common.registry_options import add_registry, subject_name
 from .common.templates import separator
 from .common.time_arguments import as_datetime, moment
 
 if TYPE_CHECKING:
     from ..client import FailedRecord, Producer, SendFuture
     from ..client.errors import BarnabasError
+    from .common.framed_records import Framer
     from .common.json_events import ParsedRecord
 
 
@@ -44,6 +46,7 @@ def register(commands: Commands) -> None:
             barnabas produce pictures --whole --key cat.jpg --header type=image/jpeg < cat.jpg
             barnabas consume orders --from-beginning --to-end --json | barnabas produce copy --json
             barnabas produce logs --acks 1 --compression zstd --linger-ms 50 < access.log
+            echo '{"item": "ink"}' | barnabas produce orders --schema orders-value
         """,
     )
     produce.add_argument("topic", metavar="TOPIC", help="name of the topic")
@@ -77,6 +80,12 @@ def register(commands: Commands) -> None:
         action="store_true",
         help="with --json: write each record to the partition in its JSON object",
     )
+    schemas = produce.add_argument_group("schemas of the registry")
+    schemas.add_argument(
+        "--schema", type=subject_name, metavar="SUBJECT", help="each value is JSON; write it with this subject's schema"
+    )
+    schemas.add_argument("--schema-version", type=positive, metavar="N", help="of --schema (default: the latest)")
+    schemas.add_argument("--key-schema", type=subject_name, metavar="SUBJECT", help="like --schema, for each key")
     how = produce.add_argument_group("delivery")
     how.add_argument(
         "--acks",
@@ -107,6 +116,7 @@ def register(commands: Commands) -> None:
         "--places", action="store_true", help="print the partition and offset of each record, one JSON object per line"
     )
     add_cluster(produce)
+    add_registry(produce)
     produce.set_defaults(run=run_produce)
 
 
@@ -177,7 +187,13 @@ def run_produce(arguments: argparse.Namespace) -> int:
         raise WrongUsage("give --partition or --keep-partitions, not both")
     if arguments.whole and arguments.encoding not in (None, user_text.BINARY):
         raise WrongUsage("--whole changes no byte, so it takes no --encoding")
+    _check_schema_options(arguments)
     bootstrap = bootstrap_of(arguments)
+    framer = None
+    if arguments.schema or arguments.key_schema:
+        from .common.framed_records import Framer
+
+        framer = Framer(arguments)
     from ..actors.clients.producer_callbacks import MAX_REQUEST
     from ..client import Producer
     from ..client.errors import BarnabasError
@@ -202,7 +218,7 @@ def run_produce(arguments: argparse.Namespace) -> int:
     refusal: Exception | None = None
     try:
         try:
-            _send_all(producer, news, arguments, headers, progress)
+            _send_all(producer, news, arguments, headers, progress, framer)
         except (BarnabasError, user_text.NotText) as error:
             refusal = error
         producer.flush()  # also after a bad line: the lines before it are written, and counted
@@ -211,6 +227,15 @@ def run_produce(arguments: argparse.Namespace) -> int:
         progress.end()
     news.hear()
     return _account(arguments.topic, news, refusal)
+
+
+def _check_schema_options(arguments: argparse.Namespace) -> None:
+    if arguments.schema_version and not arguments.schema:
+        raise WrongUsage("--schema-version needs --schema")
+    if arguments.registry is not None and not (arguments.schema or arguments.key_schema):
+        raise WrongUsage("--registry needs --schema or --key-schema")
+    if arguments.key_schema and not (arguments.json or arguments.key_separator or arguments.key is not None):
+        raise WrongUsage("--key-schema needs keys: give --key, --key-separator or --json")
 
 
 def _headers(arguments: argparse.Namespace) -> list[tuple[str, bytes | None]]:
@@ -229,14 +254,18 @@ def _send_all(
     arguments: argparse.Namespace,
     headers: list[tuple[str, bytes | None]],
     progress: ProgressLine,
+    framer: Framer | None,
 ) -> None:
     """Send records until the input ends or a record fails. Raises BarnabasError for a line that is not a record."""
     from ..client.errors import BufferFull
 
     if sys.stdin.isatty() and sys.stderr.isatty():
         print("type one record per line; Ctrl-D ends", file=sys.stderr, flush=True)
-    plain = not (arguments.json or headers or arguments.places) and arguments.time is arguments.partition is None
+    plain = not (arguments.json or headers or arguments.places or framer)
+    plain = plain and arguments.time is arguments.partition is None
     may_be_blank = not arguments.json and arguments.key_separator is None
+    if arguments.schema and arguments.null != b"":
+        may_be_blank = False
     before = 0
     for lines in _input(arguments, news):
         if news.first is not None:  # reading has stopped, perhaps within a line
@@ -244,12 +273,13 @@ def _send_all(
         pairs = []
         try:
             for number, line in enumerate(lines, before + 1):
-                if not (may_be_blank or line.strip() or (not arguments.json and arguments.key_separator in line)):
+                if not (may_be_blank or line.strip() or (arguments.key_separator and arguments.key_separator in line)):
                     continue
                 if plain:  # sending many at once is cheaper
                     pairs.append(_pair(line, number, arguments))
                 else:
-                    _send_one(producer, news, _given(line, number, arguments), arguments, headers)
+                    given = _given(line, number, arguments, framer.encoders if framer else ())
+                    _send_one(producer, news, framer.framed(given, number) if framer else given, arguments, headers)
         finally:
             try:
                 news.sent += len(producer.send_many(arguments.topic, pairs))
@@ -280,14 +310,14 @@ def _send_one(
         future.add_done_callback(news.done)
 
 
-def _given(line: bytes, number: int, arguments: argparse.Namespace) -> ParsedRecord:
+def _given(line: bytes, number: int, arguments: argparse.Namespace, documents: Container[str]) -> ParsedRecord:
     from .common.json_events import NoEvent, ParsedRecord, decode
 
     if not arguments.json:
         key, value = _pair(line, number, arguments)
         return ParsedRecord(key, value, [], None, None)
     try:
-        given = decode(line)
+        given = decode(line, documents)
     except NoEvent as error:
         raise NoEvent(f"line {number} {error}") from None
     if arguments.key is not None:

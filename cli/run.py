@@ -7,9 +7,9 @@ import signal
 from .common.arguments import BOOTSTRAP, DATA_VARIABLE, Commands, WrongUsage
 from .common.cluster_options import add_cluster_options, named_config, with_options
 from .common.ending_signals import interrupt_on_ending_signals
+from .common.registry_options import REGISTRY
 
 SERVERS = "KAFKA_BOOTSTRAP_SERVERS"
-REGISTRY = "SCHEMA_REGISTRY_URL"
 NOT_EXECUTABLE, NOT_FOUND, SIGNALLED = 126, 127, 128  # the exit codes of shells
 
 

@@ -7,12 +7,15 @@ The format loses nothing: bytes that are not UTF-8 become base64 under another n
 `{"base64": ...}` in a header), and headers with a repeated name become a list of pairs. If a value is not a string,
 such as `{"value": {"amount": 3}}`, its JSON text becomes the value of the record, without spaces. Numbers keep
 their digits.
+
+A key or value that was decoded with a schema is JSON itself, and has its id in `key_schema_id` or `value_schema_id`.
 """
 
 from __future__ import annotations
 
 import base64
 import binascii
+from collections.abc import Container, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -26,7 +29,7 @@ if TYPE_CHECKING:
 Headers = list[tuple[str, bytes | None]]
 
 _DECODER = msgspec.json.Decoder(float_hook=msgspec.Raw)  # a float would lose the digits of 1.50
-_IGNORED = {"topic", "offset"}  # these fields say where the record was read
+_IGNORED = {"topic", "offset", "key_schema_id", "value_schema_id"}  # these fields say where and how the record was read
 _KNOWN = {"partition", "timestamp", "key", "key_base64", "value", "value_base64", "headers", *_IGNORED}
 
 
@@ -44,24 +47,29 @@ class NoEvent(BarnabasError):
     """Raised for a line that is not a record."""
 
 
-def encode(record: ConsumerRecord) -> bytes:
-    """Return the line without its end."""
+def encode(record: ConsumerRecord, schema_ids: Mapping[str, int] | None = None) -> bytes:
+    """Return the line without its end. `schema_ids` has "key" or "value" if that part is decoded JSON."""
     shown: dict[str, object] = {
         "topic": record.topic,
         "partition": record.partition,
         "offset": record.offset,
         "timestamp": record.timestamp,
     }
-    _show(shown, "key", record.key)
-    _show(shown, "value", record.value)
+    for name, data in (("key", record.key), ("value", record.value)):
+        if schema_ids and data and name in schema_ids:
+            shown |= {name: msgspec.Raw(data), f"{name}_schema_id": schema_ids[name]}
+        else:
+            _show(shown, name, data)
     pairs = [(name, _header(value)) for name, value in record.headers]
     named = dict(pairs)
     shown["headers"] = named if len(named) == len(pairs) else pairs
     return msgspec.json.encode(shown)
 
 
-def decode(line: bytes) -> ParsedRecord:
-    """Parse a line. Raises NoEvent with a sentence whose subject, the line, the caller adds."""
+def decode(line: bytes, documents: Container[str] = ()) -> ParsedRecord:
+    """Parse a line. Raises NoEvent with a sentence whose subject, the line, the caller adds. If `documents` has "key"
+    or "value", that part stays JSON text even if it is a string.
+    """
     if line.lstrip().startswith(b"["):
         raise NoEvent("begins a JSON array, expected one JSON object on each line: `jq -c '.[]'` converts it")
     if line.strip() == b"{":
@@ -77,8 +85,8 @@ def decode(line: bytes) -> ParsedRecord:
             raise NoEvent(f"has `{name}`, expected some of: {', '.join(sorted(_KNOWN))}")
     try:
         return ParsedRecord(
-            key=_bytes(found, "key"),
-            value=_bytes(found, "value"),
+            key=_bytes(found, "key", documents),
+            value=_bytes(found, "value", documents),
             headers=_headers(found.get("headers")),
             timestamp=_number(found, "timestamp"),
             partition=_number(found, "partition"),
@@ -108,13 +116,14 @@ def _header(value: bytes | None) -> object:
     return {"base64": base64.b64encode(value).decode()} if text is None and value is not None else text
 
 
-def _bytes(found: dict[str, object], name: str) -> bytes | None:
+def _bytes(found: dict[str, object], name: str, documents: Container[str]) -> bytes | None:
     packed = found.get(f"{name}_base64")
     if packed is not None:
         if found.get(name) is not None:
             raise NoEvent(f"has both `{name}` and `{name}_base64`")
         return _unpacked(packed, f"{name}_base64")
-    return _as_bytes(found.get(name))
+    value = found.get(name)
+    return msgspec.json.encode(value) if name in documents and value is not None else _as_bytes(value)
 
 
 def _as_bytes(value: object) -> bytes | None:

@@ -31,7 +31,7 @@ def test_commands_for_scripts_import_only_what_they_need(cluster: Cluster, words
     command = [sys.executable, "-c", code, *words.split(), option, where]
     loaded = set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.split())
     assert "zmq" in loaded
-    assert loaded & {*needless, "barnabas.cli.chaos", "rich", "tomllib"} == set()
+    assert loaded & {*needless, "barnabas.cli.chaos", "barnabas.registry", "http.client", "rich", "tomllib"} == set()
     assert (
         loaded & {"barnabas.cluster.launch.supervisor", "barnabas.cluster.directory.formatting", "logging.handlers"}
         == set()

@@ -1,0 +1,68 @@
+"""The work of `consume --decode` and `produce --schema`. Commands import it only for these options."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from ...cluster.node.registry_libraries import need_libraries
+from ...registry.formats.schema import InvalidValue
+from ...registry.framing import Decoder, encoder
+from . import json_events
+from .output import say
+from .registry_options import registry_of
+
+if TYPE_CHECKING:
+    from ...client import ConsumerRecord
+
+WARNINGS = 10  # about records that only look framed
+
+
+def decoding(
+    arguments: argparse.Namespace, line: Callable[[ConsumerRecord], bytes]
+) -> Callable[[ConsumerRecord], bytes]:
+    """Return a function like `line` that shows framed keys and values as JSON."""
+    need_libraries()
+    registry = registry_of(arguments)
+    registry.call("GET", ["schemas", "types"], list[str])  # a wrong URL is refused before a group moves on
+    decoder = Decoder(registry)
+    warned = 0
+
+    def decoded_line(record: ConsumerRecord) -> bytes:
+        nonlocal warned
+        ids, parts = {}, {"key": record.key, "value": record.value}
+        for name, data in parts.items():
+            try:
+                if found := decoder.decode(data):
+                    ids[name], parts[name] = found
+            except InvalidValue as error:
+                warned += 1
+                if warned <= WARNINGS:
+                    place = f"offset {record.offset} of partition {record.partition}"
+                    last = "; further such records get no warning" if warned == WARNINGS else ""
+                    say(f"the {name} at {place} is shown as it is: {str(error).rstrip('.')}{last}")
+        record = record._replace(key=parts["key"], value=parts["value"])
+        return json_events.encode(record, ids) if arguments.json else line(record)
+
+    return decoded_line
+
+
+class Framer:
+    """Frames the keys and values for which the options name a subject."""
+
+    def __init__(self, arguments: argparse.Namespace) -> None:
+        need_libraries()
+        registry = registry_of(arguments)
+        wanted = {"key": (arguments.key_schema, None), "value": (arguments.schema, arguments.schema_version)}
+        self.encoders = {name: encoder(registry, *which) for name, which in wanted.items() if which[0] is not None}
+
+    def framed(self, given: json_events.ParsedRecord, number: int) -> json_events.ParsedRecord:
+        """A missing key and a tombstone stay as they are."""
+        parts = {"key": given.key, "value": given.value}
+        for name, encode in self.encoders.items():
+            try:
+                parts[name] = None if (document := parts[name]) is None else encode(document)
+            except InvalidValue as error:
+                raise json_events.NoEvent(f"the {name} of line {number} does not fit its schema: {error}") from None
+        return given._replace(key=parts["key"], value=parts["value"])

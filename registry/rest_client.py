@@ -1,0 +1,96 @@
+"""A small blocking client of the REST API, for commands. It uses no proxy and follows no redirection."""
+
+from __future__ import annotations
+
+import http.client
+import time
+from contextlib import closing, suppress
+from typing import TypeVar
+from urllib.parse import quote, urlencode, urlsplit
+
+import msgspec
+
+from ..client.errors import BarnabasError
+from .records import Kind, Reference, Version
+
+Answer = TypeVar("Answer")
+
+TIMEOUT = 30.0  # seconds; longer than the registry waits for its topic
+RESTART_PATIENCE = 10.0  # seconds that a registry gets to start, or to come back
+
+
+class Refused(BarnabasError):
+    """The registry has answered with an error."""
+
+    def __init__(self, sentence: str, status: int, error_code: int) -> None:
+        super().__init__(sentence)
+        self.status, self.error_code = status, error_code
+
+
+class StoredSchema(msgspec.Struct, rename="camel", kw_only=True):
+    schema_type: Kind = "AVRO"
+    references: tuple[Reference, ...] = ()
+    schema: str
+
+
+class Verdict(msgspec.Struct):
+    is_compatible: bool
+    messages: tuple[str, ...] = ()
+
+
+class _Error(msgspec.Struct):
+    error_code: int
+    message: str
+
+
+class RestClient:
+    def __init__(self, url: str) -> None:
+        """Raises ValueError unless this is a URL of HTTP or HTTPS."""
+        self.url = url
+        self._parts = parts = urlsplit(url)
+        if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0 or "@" in parts.netloc:
+            raise ValueError(url)
+        self._has_answered = False
+
+    def call(self, method: str, path: list[object], answer: type[Answer], body: object = None, **flags: bool) -> Answer:
+        """Raises Refused for an error of the registry, and BarnabasError if no registry answers."""
+        target = "/".join([self._parts.path.rstrip("/"), *(quote(str(part), safe="") for part in path)])
+        query = urlencode({name: "true" for name, value in flags.items() if value})
+        status, data = self._patiently(method, f"{target}?{query}".rstrip("?"), body)
+        with suppress(msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+            if status == 200:
+                return msgspec.json.decode(data, type=answer)
+            error = msgspec.json.decode(data, type=_Error)
+            raise Refused(error.message, status, error.error_code)
+        raise BarnabasError(f"{self.url} does not answer like a schema registry (HTTP status {status})")
+
+    def version(self, subject: str, number: int | None, *, deleted: bool = False) -> Version:
+        """Return a version of a subject. None means the latest."""
+        return self.call("GET", ["subjects", subject, "versions", number or "latest"], Version, deleted=deleted)
+
+    def with_id(self, number: int) -> StoredSchema:
+        return self.call("GET", ["schemas", "ids", number], StoredSchema)
+
+    def _patiently(self, method: str, target: str, body: object) -> tuple[int, bytes]:
+        deadline = time.monotonic() + RESTART_PATIENCE
+        while True:
+            late = time.monotonic() > deadline
+            try:
+                status, data = self._exchange(method, target, body)
+            except (OSError, http.client.HTTPException, UnicodeError) as error:
+                if late or method != "GET" or not self._has_answered:
+                    reason = getattr(error, "strerror", None) or type(error).__name__
+                    raise BarnabasError(f"no schema registry answers at {self.url}: {reason.lower()}") from None
+            else:
+                self._has_answered = True
+                if late or status != 503:
+                    return status, data
+            time.sleep(0.1)
+
+    def _exchange(self, method: str, target: str, body: object) -> tuple[int, bytes]:
+        connect = http.client.HTTPSConnection if self._parts.scheme == "https" else http.client.HTTPConnection
+        with closing(connect(self._parts.netloc, timeout=TIMEOUT)) as connection:
+            data = None if body is None else msgspec.json.encode(body)
+            connection.request(method, target, data, {"Content-Type": "application/vnd.schemaregistry.v1+json"})
+            response = connection.getresponse()
+            return response.status, response.read()

@@ -1,0 +1,189 @@
+"""`schema`, `produce --schema` and `consume --decode`, in this process."""
+
+import json
+import socket
+import subprocess
+import sys
+from itertools import islice
+
+import pytest
+from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
+
+from barnabas import Cluster, Consumer, Producer
+from barnabas.cli.main import main
+from barnabas.client.errors import BarnabasError
+from barnabas.registry.rest_client import RestClient
+from support.registry import record
+
+# For each format: the name of a reference, its text, and a schema that uses it.
+SCHEMAS = {
+    "avsc": ("Item", record("Item", "n"), '{"type":"record","name":"Order","fields":[{"name":"item","type":"Item"}]}'),
+    "json": ("item.json", '{"properties":{"n":{"type":"integer"}}}', '{"properties":{"item":{"$ref":"item.json"}}}'),
+    "proto": (
+        "item.proto",
+        'syntax = "proto3"; message Item { int32 n = 1; }',
+        'syntax = "proto3"; import "item.proto"; message Order { Item item = 1; }',
+    ),
+}
+ALL = ("--from-beginning", "--to-end")
+
+
+@pytest.fixture
+def run(registry_cluster, tmp_path, monkeypatch, capfdbinary):
+    """Run a command, and return its exit code, its output and its messages. Keywords are files to write first."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("BARNABAS_DATA", str(registry_cluster.directory))
+    for name in ("BARNABAS_BOOTSTRAP", "SCHEMA_REGISTRY_URL"):
+        monkeypatch.delenv(name, raising=False)
+
+    def one(*words, given="", **files):
+        for suffix, text in {"input": given, **files}.items():
+            (tmp_path / f"s.{suffix}").write_text(text)
+        with (tmp_path / "s.input").open() as source:
+            monkeypatch.setattr(sys, "stdin", source)
+            code = main([str(word) for word in words])
+        out, err = capfdbinary.readouterr()
+        return code, out.decode(errors="backslashreplace"), err.decode()
+
+    return one
+
+
+@pytest.fixture
+def topic(registry_cluster, subject):
+    registry_cluster.create_topic(subject, partitions=1)
+    return subject
+
+
+def test_the_life_of_a_subject(run, subject):
+    subject += "/a b"
+    code, out, _ = run("schema", "register", subject, "s.avsc", "--json", avsc="\ufeff" + record("subject", "a"))
+    first = json.loads(out)
+    assert (code, first) == (0, {"subject": subject, "version": 1, "id": first["id"], "type": "AVRO"})
+
+    code, out, _ = run("schema", "check", subject, "s.avsc", avsc=record("subject", "a", "b"))
+    assert (code, "not compatible" in out, "`subject.b`" in out) == (1, True, True)
+    code, _, said = run("schema", "register", subject, "s.avsc")
+    assert (code, "`subject.b`" in said) == (1, True)
+    code, out, _ = run("schema", "check", subject, "s.avsc", "--version", 1, "--json", avsc=record("subject", "b="))
+    assert (code, json.loads(out)) == (0, {"compatible": True, "problems": []})
+    assert f"version 2 of {subject}" in run("schema", "register", subject, "s.avsc")[1]
+
+    assert [row["version"] for row in json.loads(run("schema", "list", subject, "--json")[1])] == [1, 2]
+    assert [line.split()[2] for line in run("schema", "list")[1].splitlines() if subject in line] == ["2"]
+    _, out, said = run("schema", "show", subject, "--version", 1)
+    assert (json.loads(out), "compatibility BACKWARD" in said) == (json.loads(record("subject", "a")), True)
+    assert json.loads(json.loads(run("schema", "show", "--id", first["id"], "--json")[1])["schema"]) == json.loads(out)
+
+    assert run("schema", "delete", subject, "--version", 1)[1] == f"deleted 1 version of {subject}: 1\n"
+    assert run("schema", "delete", subject, "--version", 1)[0] == 1
+    assert run("schema", "delete", subject, "--version", 1, "--permanent")[0] == 0
+    assert json.loads(run("schema", "delete", subject, "--permanent", "--json")[1])["versions"] == [2]
+    code, _, said = run("schema", "show", subject)
+    assert (code, "not found" in said) == (1, True)
+
+
+@pytest.mark.parametrize("suffix", ["avsc", "json", pytest.param("proto", marks=pytest.mark.long)])
+def test_records_are_written_and_shown_as_json(run, topic, suffix):
+    name, inner, outer = SCHEMAS[suffix]
+    run("schema", "register", f"{topic}-key", f"s.{suffix}", **{suffix: inner})
+    reference = ("--reference", f"{name}={topic}-key")
+    code, out, said = run("schema", "register", topic, f"s.{suffix}", *reference, "--json", **{suffix: outer})
+    assert code == 0, said
+    schemas = ("--schema", topic, "--key-schema", f"{topic}-key")
+
+    lines = '{"n": 1}|{"item": {"n": 2}}\n\n{"n": 3}|gone\n{"n": 4}|{"item": {"n": "x"}}\n{"n": 5}|gone\n'
+    code, _, said = run("produce", topic, *schemas, "--key-separator", "|", "--null", "gone", given=lines)
+    assert (code, "the value of line 4" in said, "2 records written" in said) == (1, True, True), said
+    shown = '{"n":1}|{"item":{"n":2}}\n{"n":3}|\n'
+    assert run("consume", topic, *ALL, "--decode", "--key-separator", "|") == (0, shown, "")
+
+    lines = run("consume", topic, *ALL, "--decode", "--json")[1]
+    first, second = map(json.loads, lines.splitlines())
+    assert (first["value"], first["value_schema_id"]) == ({"item": {"n": 2}}, json.loads(out)["id"])
+    assert (second["key"], second["value"]) == ({"n": 3}, None)
+    assert run("produce", topic, *schemas, "--json", given=lines)[0] == 0
+    assert run("consume", topic, *ALL, "--decode", "--format", "{key}|{value}")[1] == shown * 2
+
+
+def test_confluents_serializers_and_the_commands_read_each_other(run, topic, registry_cluster):
+    context = SerializationContext(topic, MessageField.VALUE)
+    with SchemaRegistryClient({"url": registry_cluster.registry}) as client:
+        with Producer(registry_cluster.bootstrap) as producer:
+            producer.send(topic, AvroSerializer(client, record("R", "a"))({"a": 1}, context))
+        run("schema", "register", f"{topic}-value", "s.avsc", avsc=record("R", "b="))
+        run("produce", topic, "--schema", f"{topic}-value", "--schema-version", 1, given='{"a": 2}')
+        with Consumer(registry_cluster.bootstrap, topic, start="earliest") as consumer:
+            values = [AvroDeserializer(client)(one.value, context) for one in islice(consumer, 2)]
+    assert values == [{"a": 1}, {"a": 2}]
+    assert run("consume", topic, *ALL, "--decode")[1] == '{"a":1}\n{"a":2}\n'
+
+
+def test_records_that_are_not_framed_are_shown_as_they_are(run, topic, registry_cluster, rest):
+    header = b"\0" + rest.register(topic, '"string"').to_bytes(4)
+    with Producer(registry_cluster.bootstrap) as producer:
+        for value in (b"plain", b"", b"\0\0", bytes(8), b"\0\x7f\0\0\0x", header + b"\x7e"):
+            producer.send(topic, value)
+    plain = run("consume", topic, *ALL, "--json")[1]
+    run("produce", topic, "--json", "--schema", topic, given='{"value": "ink"}')
+    code, out, said = run("consume", topic, *ALL, "--json", "--decode")
+    assert (code, out.startswith(plain), json.loads(out.removeprefix(plain))["value"]) == (0, True, "ink")
+    unknown, broken = said.splitlines()
+    assert ("offset 4" in unknown, "no schema with the id" in unknown, "offset 5" in broken) == (True, True, True)
+
+
+@pytest.mark.long
+def test_a_group_does_not_skip_records_when_the_registry_fails(run, topic, rest, monkeypatch):
+    rest.register(topic, '"int"')
+    run("produce", topic, given="plain")
+    run("produce", topic, "--schema", topic, given="1\n2")
+    words = ("consume", topic, "--group", topic, "--from-beginning", "--decode", "--timeout", 10)
+
+    def fail(self, number):
+        raise BarnabasError("the registry is away")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(RestClient, "with_id", fail)
+        assert run(*words)[:2] == (1, "plain\n")
+    assert run(*words, "-n", 2)[1] == "1\n2\n"
+
+
+def test_how_commands_find_the_registry(run, registry_cluster, monkeypatch):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        nobody = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        monkeypatch.setenv("http_proxy", nobody)
+        monkeypatch.setenv("SCHEMA_REGISTRY_URL", nobody)
+        assert f"no schema registry answers at {nobody}" in run("schema", "list")[2]
+        assert run("schema", "list", "--registry", registry_cluster.registry + "/")[0] == 0
+        assert run("schema", "list", "--data", registry_cluster.directory)[0] == 0
+    monkeypatch.delenv("SCHEMA_REGISTRY_URL")
+    code, _, said = run("consume", "t", "--decode", "--bootstrap", registry_cluster.bootstrap)
+    assert (code, "give --registry" in said) == (2, True)
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "schema list --registry localhost:8081",
+        "schema list --registry http://localhost:port",
+        "schema show",
+        "schema show --id 1 --version 1",
+        "schema register s s.avsc --reference s",
+        "produce t --schema-version 1",
+        "produce t --key-schema s",
+        "produce t --registry x",
+        "consume t --registry x",
+    ],
+)
+def test_wrong_usage(run, words):
+    assert run(*words.split())[0] == 2
+
+
+@pytest.mark.long
+def test_a_cluster_without_a_registry_and_standard_input(run, registry_cluster, subject):
+    with Cluster(1) as bare:
+        assert "has no schema registry" in run("schema", "list", "--data", bare.directory)[2]
+    command = [sys.executable, "-m", "barnabas", "schema", "register", subject, "-", "--type", "JSON", "--json"]
+    assert json.loads(subprocess.check_output(command, input=b"{}"))["type"] == "JSON"
