@@ -29,6 +29,7 @@ NOT_PLAYED = {
     "barnabas bench idle",
     "barnabas bench kafka",
     "barnabas bench moves",
+    "barnabas bench registry",
     "barnabas bench scale",
     "barnabas bench speed",
     "barnabas bench versus",

@@ -15,7 +15,7 @@ HARD_TESTS = "Five hard tests"  # a section of docs/testing.md that has a long t
 
 # An installation of a checkout has only the entry points that existed when it was made.
 PLUGIN_INSTALLED = bool(entry_points(group="pytest11", name="barnabas"))
-PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no:hypothesispytest"]
+PYTEST = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no:hypothesispytest", "-p", "no:anyio"]
 PYTEST += [] if PLUGIN_INSTALLED else ["-p", "barnabas.testing.plugin"]
 
 
