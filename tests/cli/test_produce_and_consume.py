@@ -124,8 +124,8 @@ def test_json_lines_travel_from_topic_to_topic(run: Run, topic: str, cluster: Cl
         (b"1", 'line 2 is not a JSON object such as {"key": "ada", "value": "ink"}.'),
         (
             b'{"ky": "a"}',
-            "line 2 has `ky`, expected some of: headers, key, key_base64, offset, partition, timestamp, topic, value, "
-            "value_base64.",
+            "line 2 has `ky`, expected some of: headers, key, key_base64, key_schema_id, offset, partition, timestamp, "
+            "topic, value, value_base64, value_schema_id.",
         ),
         (b'{"value_base64": "*"}', "line 2 has a `value_base64` that is not base64."),
         (b'{"value": "a", "value_base64": "YQ=="}', "line 2 has both `value` and `value_base64`."),
