@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple
 
+import msgspec
 from msgspec.structs import replace
 
 from .parsed_schemas import ParsedSchemas, invalid, missing
@@ -37,8 +38,11 @@ class Lookup:
         if len(candidate.text.encode()) > MAX_SCHEMA_BYTES:
             raise invalid(f"it has more than {MAX_SCHEMA_BYTES} bytes.")
         references = tuple(_pinned(subjects, one, candidate.kind, deleted=deleted) for one in candidate.references)
+        normalize = candidate.normalize or subjects.normalizes(subject)
+        if not normalize and subjects.with_content(known := (candidate.kind, _without_blanks(candidate), references)):
+            return known  # the usual look-up of a serializer needs no parsing
         schema = await self.parsed.parse(subjects, (candidate.kind, candidate.text, references))
-        if not candidate.normalize and not subjects.normalizes(subject):
+        if not normalize:
             return candidate.kind, schema.text, references
         return candidate.kind, await asyncio.to_thread(lambda: schema.normalized), _in_order(references)
 
@@ -75,6 +79,14 @@ def _pinned(subjects: Subjects, reference: Reference, kind: Kind, *, deleted: bo
     if found.schema_type != kind:
         raise invalid(f"its reference '{reference.name}' has the type {found.schema_type}, expected {kind}.")
     return replace(reference, version=found.version)
+
+
+def _without_blanks(candidate: Candidate) -> str:
+    """Return JSON without the blanks between its tokens, as it is stored. Other text stays as it is."""
+    try:
+        return msgspec.json.format(candidate.text, indent=-1)
+    except (msgspec.DecodeError, RecursionError):
+        return candidate.text
 
 
 def _in_order(references: Sequence[Reference]) -> tuple[Reference, ...]:

@@ -124,6 +124,13 @@ def test_of_two_versions_with_one_name_the_one_that_the_schema_names_comes_last(
     ]
 
 
+def test_a_stored_schema_is_found_without_parsing_however_it_is_indented():
+    subjects, lookup = state(version("s", 1, 5, '{"type":"int","doc":"a  b"}')), Lookup()
+    lookup.parsed = None
+    candidate = Candidate("AVRO", '{\n  "type": "int",\n  "doc": "a  b"\n}', (), normalize=False)
+    assert asyncio.run(lookup.find(subjects, "s", candidate)).id == 5
+
+
 def test_a_circle_in_the_topic_is_refused():
     subjects = state(
         version("a", 1, 1, '"a"', Reference("b", "b", 1)), version("b", 1, 2, '"b"', Reference("a", "a", 1))
