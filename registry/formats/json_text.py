@@ -13,7 +13,7 @@ Json: TypeAlias = Any  # parsed JSON
 
 MAX_NESTING = 128  # of JSON's arrays and objects; the formats recurse, and Python allows 1,000 calls
 MAX_TOTAL_TEXT = 4 << 20  # a schema with all its references; parsed JSON takes up to 30 times the memory of its text
-MAX_STEPS = 500_000  # for one comparison or one value, which takes about a second
+MAX_STEPS = 500_000  # for one schema, comparison or value; they take one or two seconds
 
 PROBLEMS_TOLD = 20
 

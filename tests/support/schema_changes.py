@@ -1,7 +1,9 @@
-"""Checks a row of a table of schema changes, through the registry's own choice of versions and directions."""
+"""For the tests of Avro and JSON Schema: checks a change through the registry's own levels, and damages JSON."""
 
 import asyncio
 import json
+
+import pytest
 
 from barnabas.registry.formats import parse
 from barnabas.registry.lookup import Lookup
@@ -9,6 +11,8 @@ from barnabas.registry.records import LEVELS, Config, Key, Version, key_of
 from barnabas.registry.subjects import Subjects
 
 FULL, BACKWARD, FORWARD, NEITHER = {"BACKWARD", "FORWARD", "FULL"}, {"BACKWARD"}, {"FORWARD"}, set()
+SEEDS = [range(40), pytest.param(range(40, 540), marks=pytest.mark.long)]
+_JUNK = [None, True, -1, 0, 1.5, 10**30, "", "a", "int", "R", "record", "a.", [], [[]], ["a", "a"], {}, {"type": {}}]
 
 
 def parsed(kind, schema, references=()):
@@ -40,3 +44,16 @@ def check_change(kind, schemas, with_latest, with_all=None, words=""):
     assert {level for level, problems in found.items() if not problems} == {"NONE", *with_latest, *transitive}, found
     for word in words.split():
         assert word in " ".join(found["FULL_TRANSITIVE"])
+
+
+def damaged(document, chance):
+    """Return the JSON with one part replaced or removed."""
+    if not isinstance(document, dict | list) or not document or chance.random() < 0.1:
+        return chance.choice(_JUNK)
+    copy = document.copy()
+    key = chance.choice(list(copy) if isinstance(copy, dict) else range(len(copy)))
+    if chance.random() < 0.1:
+        del copy[key]
+    else:
+        copy[key] = damaged(copy[key], chance)
+    return copy

@@ -21,7 +21,7 @@ class Field:
 class Type:
     kind: str  # a primitive, or record, enum, fixed, array, map or union
     name: str = ""  # with its namespace; empty unless this is a record, an enum or a fixed
-    aliases: frozenset[str] = frozenset()  # with their namespaces
+    aliases: frozenset[tuple[str, str]] = frozenset()  # each a namespace and a name
     fields: dict[str, Field] = field(default_factory=dict)
     symbols: list[str] = field(default_factory=list)
     positions: dict[str, int] = field(default_factory=dict)  # of an enum's symbols, or of a union's labels

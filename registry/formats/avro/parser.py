@@ -55,7 +55,7 @@ class _Parser:
             return self._union(given, namespace, place)
         if isinstance(given, str):
             found = self._known(given, namespace, place)
-            return found, found.label
+            return found, _relative(found.label, namespace)
         if not isinstance(given, dict):
             raise InvalidSchema(f"{place} has {shown(given)} as a type, expected a name, an object or an array")
         kind = _attribute(given, "type", str, place)
@@ -68,7 +68,8 @@ class _Parser:
         found = self._known(kind, namespace, place)
         if kind == "bytes":
             found = Type(kind, decimal=_decimal(given, math.inf))
-        return found, found.label if len(given) == 1 else {**given, "type": found.label}
+        label = _relative(found.label, namespace)
+        return found, label if len(given) == 1 else {**given, "type": label}
 
     def _known(self, name: str, namespace: str, place: str) -> Type:
         found = _PRIMITIVE_TYPES.get(name) or self._named.get(_qualified(name, namespace)) or self._named.get(name)
@@ -100,11 +101,12 @@ class _Parser:
         self._own.add(name)
         kind = "record" if given["type"] == "error" else given["type"]
         place = f"the {kind} `{name}`"
-        aliases = {_qualified(alias, namespace) for alias in _aliases(given, place)}
-        defined = self._named[name] = Type(kind, name, frozenset(alias.removeprefix(".") for alias in aliases))
+        split = [alias.rpartition(".") for alias in _aliases(given, place)]
+        aliases = frozenset((space if dot else namespace, alias) for space, dot, alias in split)
+        defined = self._named[name] = Type(kind, name, aliases)
         normal = {key: value for key, value in given.items() if key not in ("namespace", "aliases")} | {"name": simple}
         if aliases:
-            normal["aliases"] = sorted(aliases)
+            normal["aliases"] = sorted(alias if space == namespace else f"{space}.{alias}" for space, alias in aliases)
         if kind == "record":
             normal["fields"] = [
                 self._field(field, defined, place) for field in _attribute(given, "fields", list, place)
@@ -183,6 +185,11 @@ def _check_name(name: object, place: str, *, dotted: bool = False) -> None:
         raise InvalidSchema(f"{place} has a name of more than {MAX_NAME} characters")
     if not isinstance(name, str) or not all(map(_NAME.fullmatch, name.split(".") if dotted else [name])):
         raise InvalidSchema(f"{place} has the name {shown(name)}, expected letters, digits and _, and no digit first")
+
+
+def _relative(name: str, namespace: str) -> str:
+    space, _, simple = name.rpartition(".")
+    return simple if space == namespace else name
 
 
 def _qualified(name: str, namespace: str) -> str:

@@ -112,7 +112,8 @@ class _Resolution:
 def _matches(reader: Type, writer: Type) -> bool:
     if reader.kind != writer.kind:
         return reader.kind in _PROMOTIONS.get(writer.kind, ())
-    return _simple(reader.name) == _simple(writer.name) or writer.name in reader.aliases
+    namespace, _, name = writer.name.rpartition(".")
+    return _simple(reader.name) == name or (namespace, name) in reader.aliases
 
 
 def _simple(name: str) -> str:

@@ -6,13 +6,13 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 
-from ..json_text import shown
+from ..json_text import Budget, shown
 from .model import NOTHING, Node, is_multiple
 
 _SIZES = {"string": "Length", "array": "Items", "object": "Properties"}
 
 
-def broken_bounds(reader: Node, writers: Sequence[Node], kind: str) -> Iterator[tuple[str, str]]:
+def broken_bounds(reader: Node, writers: Sequence[Node], kind: str, budget: Budget) -> Iterator[tuple[str, str]]:
     """Return a rule and a sentence for each bound of the reader that no writer's node guarantees."""
     if kind in ("integer", "number"):
         for keywords, sign in ((("maximum", "exclusiveMaximum"), 1), (("minimum", "exclusiveMinimum"), -1)):
@@ -22,7 +22,7 @@ def broken_bounds(reader: Node, writers: Sequence[Node], kind: str) -> Iterator[
                     yield _broken(reader, keyword, bool(written), "DECREASED" if sign > 0 else "INCREASED")
         factors = [node["multipleOf"] for node in writers if "multipleOf" in node]
         implied = [*factors, 1] if kind == "integer" else factors
-        if "multipleOf" in reader and not any(is_multiple(factor, reader["multipleOf"]) for factor in implied):
+        if "multipleOf" in reader and not any(is_multiple(factor, reader["multipleOf"], budget) for factor in implied):
             yield _broken(reader, "multipleOf", bool(factors), "CHANGED")
         return
     low, high = f"min{_SIZES[kind]}", f"max{_SIZES[kind]}"

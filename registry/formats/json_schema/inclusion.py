@@ -62,7 +62,7 @@ class _Inclusion:
             before = len(self._assumed)
             self._assumed[key] = None
             found: dict[_Problem, None] = {}
-            for case in self._cases((), key[1]):
+            for case in self._cases(key[1]):
                 found.update(dict.fromkeys(islice(self._case(reader, case, path), PROBLEMS_TOLD)))
                 if len(found) >= PROBLEMS_TOLD:
                     break
@@ -75,20 +75,25 @@ class _Inclusion:
         self._budget.spend(len(known))
         return [one._replace(path=short(path + one.path.removeprefix(first))) for one in known]
 
-    def _cases(self, chosen: _Case, more: Iterable[Node]) -> Iterator[_Case]:
-        nodes = dict.fromkeys(chosen)
-        waiting = list(more)
+    def _with_all_of(self, given: Iterable[Node]) -> dict[Node, None]:
+        """Return the nodes and all that hold with them, each once."""
+        nodes: dict[Node, None] = {}
+        waiting = list(given)
         for node in waiting:
             if node not in nodes:
                 nodes[node] = None
                 waiting += node.get("allOf", ())
-        self._budget.spend(len(nodes) + len(waiting))
+        self._budget.spend(len(waiting))
+        return nodes
+
+    def _cases(self, holding: _Case) -> Iterator[_Case]:
+        nodes = self._with_all_of(holding)
         for node in nodes:
             for keyword in ("anyOf", "oneOf"):
                 self._budget.spend(len(node.get(keyword, ())) // 16)
                 if keyword in node and not any(branch in nodes for branch in node[keyword]):
                     for branch in node[keyword]:
-                        yield from self._cases(tuple(nodes), [branch])
+                        yield from self._cases((*nodes, branch))
                     return
         yield tuple(nodes)
 
@@ -99,9 +104,10 @@ class _Inclusion:
         if listed:
             yield from self._values(reader, case, min(listed, key=len).values(), path)
             return
-        kinds = _kinds(case)
-        if lacking := [kind for kind in kinds if kind not in _kinds([reader])]:
-            yield _type_problem(reader, kinds, lacking, path)
+        kinds, accepted = _kinds(case), _kinds(self._with_all_of([reader]))
+        if lacking := [kind for kind in kinds if kind not in accepted]:
+            rule = "TYPE_CHANGED" if kinds == lacking else "TYPE_NARROWED"
+            yield _Problem(path, rule, f"the writer allows {_named(lacking)}, and the reader {_named(accepted)}")
             return
         for kind in kinds:
             if kind in _ALL_VALUES:
@@ -109,9 +115,10 @@ class _Inclusion:
             elif "enum" in reader:
                 yield _Problem(path, "ENUM_ADDED", "the reader allows only listed values, and the writer others too")
             else:
+                self._budget.spend(len(case))
                 narrowed = (*case, _ONLY[kind]) if len(kinds) > 1 else case
                 yield from self._combinations(reader, narrowed, kind, path)
-                yield from (_Problem(path, *broken) for broken in broken_bounds(reader, case, kind))
+                yield from (_Problem(path, *broken) for broken in broken_bounds(reader, case, kind, self._budget))
                 if kind == "array":
                     yield from self._array(reader, case, path)
                 elif kind == "object":
@@ -155,7 +162,7 @@ class _Inclusion:
         places = {node.place for node in case}
         failures = []
         for branch in sorted(branches, key=lambda branch: _referred(branch).place not in places):
-            if kind in _kinds([branch, _referred(branch)]):
+            if kind in _kinds(self._with_all_of([branch])):
                 failures.append(self.problems(branch, case, path))
                 if not failures[-1]:
                     break
@@ -256,10 +263,8 @@ class _Inclusion:
         """Replace an `unevaluated` keyword by plain ones, if what is evaluated does not depend on the value."""
         if keyword not in node:
             return node
-        parts = [node]
-        for part in parts:
-            self._budget.spend(1 + len(part.get("properties", ())))
-            parts += part.get("allOf", ())
+        parts = list(self._with_all_of([node]))
+        self._budget.spend(sum(map(len, _all(parts, "properties"))))
         rest = "items" if keyword == "unevaluatedItems" else "additionalProperties"
         plain = Node(node.place, **{key: value for key, value in node.items() if key != keyword})
         if _all(parts, rest) or _all(parts[1:], keyword) or node[keyword] is ANYTHING:  # nothing is left over
@@ -295,11 +300,8 @@ def _referred(node: Node) -> Node:
     return found
 
 
-def _type_problem(reader: Node, kinds: list[str], lacking: list[str], path: str) -> _Problem:
-    named = [kind for kind in lacking if kind != "integer" or "number" not in lacking]
-    accepted = " or ".join(sorted(reader["type"])) or "nothing"
-    rule = "TYPE_CHANGED" if kinds == lacking else "TYPE_NARROWED"
-    return _Problem(path, rule, f"the writer allows {' or '.join(named)}, and the reader only {accepted}")
+def _named(kinds: list[str]) -> str:
+    return " or ".join(kind for kind in kinds if kind != "integer" or "number" not in kinds) or "nothing"
 
 
 def _undecided(path: str, what: str) -> _Problem:

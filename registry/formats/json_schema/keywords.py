@@ -62,7 +62,7 @@ _SINCE_4 = {
     "multipleOf": Shape("a number above 0", lambda value: _is_number(value) and value > 0),
     "uniqueItems": _FLAG,
     "required": Shape("an array of different strings", _are_names),
-    "items": Shape("a schema or an array of schemas", lambda value: _is_schema(value) or isinstance(value, list)),
+    "items": Shape("a schema or an array of schemas", lambda value: _is_schema(value) or SCHEMAS.fits(value)),
     "dependencies": _object_of("schemas or arrays of strings", lambda value: _is_schema(value) or _are_names(value)),
 }
 _EXCLUSIVE = ("exclusiveMinimum", "exclusiveMaximum")

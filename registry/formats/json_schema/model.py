@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from fractions import Fraction
 
-from ..json_text import Json, dump
+from ..json_text import Budget, Json, dump
 
 TYPES = ("null", "boolean", "integer", "number", "string", "array", "object")
 BRANCHES = ("allOf", "anyOf", "oneOf")
@@ -59,6 +59,8 @@ def _whole(value: Json) -> Json:
     return int(value) if isinstance(value, float) and value.is_integer() and abs(value) < 1e20 else value
 
 
-def is_multiple(number: float, factor: float) -> bool:
+def is_multiple(number: float, factor: float, budget: Budget) -> bool:
     """Divide the numbers as they were written: as floats, 19.99 is no multiple of 0.01."""
-    return Fraction(str(number)) % Fraction(str(factor)) == 0
+    written, unit = str(number), str(factor)
+    budget.spend(5 + (len(written) + len(unit)) // 8)
+    return Fraction(written) % Fraction(unit) == 0

@@ -10,10 +10,6 @@ import re2
 
 from ..json_text import Budget, Json
 
-_OPTIONS = re2.Options()
-_OPTIONS.max_mem = 1 << 18
-_OPTIONS.log_errors = False
-_OPTIONS.never_capture = True
 _ESCAPE = re.compile(r"\\(?:u([0-9A-Fa-f]{4})|.)")
 _WRONG_IN_EVERY_DIALECT = ("missing )", "unexpected )", "trailing \\", "no argument for repetition", "missing ]")
 _PREFIX = re.compile(r"\^((?:[\w-](?![*?{]))*+)[^|]*")
@@ -22,8 +18,12 @@ _PREFIX = re.compile(r"\^((?:[\w-](?![*?{]))*+)[^|]*")
 class Patterns:
     """The patterns of one task, whose budget pays for compiling and matching."""
 
-    def __init__(self, budget: Budget) -> None:
+    def __init__(self, budget: Budget, *, large: bool = False) -> None:
         self._budget = budget
+        self._options = re2.Options()
+        self._options.max_mem = 8 << 20 if large else 1 << 18
+        self._options.log_errors = False
+        self._options.never_capture = True
         self._programs: dict[str, Json] = {}  # RE2's program, or the reason why there is none
 
     def fault(self, pattern: str) -> str | None:
@@ -37,7 +37,7 @@ class Patterns:
         program = self._program(pattern)
         if isinstance(program, str):
             return None
-        self._budget.spend(2 + len(text) * program.programsize // 1_000)
+        self._budget.spend(2 + len(text) * (10 + program.programsize) // 1_000)
         return program.search(text) is not None
 
     def _program(self, pattern: str) -> Json:
@@ -47,7 +47,7 @@ class Patterns:
             self._budget.spend(100 + len(pattern) + 300 * classes + 100 * pattern.count("{"))
             spelled = _ESCAPE.sub(lambda found: rf"\x{{{found[1]}}}" if found[1] else found[0], pattern)
             try:
-                self._programs[pattern] = re2.compile(spelled.replace("[^]", r"[\s\S]"), _OPTIONS)
+                self._programs[pattern] = re2.compile(spelled.replace("[^]", r"[\s\S]"), self._options)
                 self._budget.spend(self._programs[pattern].programsize // 10)
             except re2.error as error:
                 self._programs[pattern] = error.args[0].decode(errors="replace")

@@ -7,7 +7,7 @@ patterns, and those that compare all values with each other.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 
 from jsonschema import Draft202012Validator, ValidationError, validators
@@ -53,7 +53,7 @@ def _sentence(error: ValidationError) -> str:
 class Validation:
     def __init__(self, budget: Budget, *, may_backtrack: bool = False) -> None:
         self.budget = budget
-        self._patterns = Patterns(budget)
+        self._patterns = Patterns(budget, large=may_backtrack)
         self._may_backtrack = may_backtrack
 
     def error(self, node: Node, value: Json) -> ValidationError | None:
@@ -78,35 +78,42 @@ class Validation:
         return found or ([node["additionalProperties"]] if "additionalProperties" in node else [])
 
     def keyword_errors(self, keyword: str, validator: Json, rule: Json, value: Json, node: Node) -> _Errors:
-        # The library copies the value into each error's message, and lists what `required` lacks.
-        self.budget.spend(3 + (len(rule) // 4 if isinstance(rule, list | dict) and keyword != "enum" else 0))
+        self.budget.spend(3 + (0 if keyword == "enum" else _length(rule) // 4) + _length(value))
         if keyword in _PROPERTIES:
             if isinstance(value, dict) and keyword == next(filter(node.__contains__, _PROPERTIES)):
                 for name, inner in value.items():
-                    self.budget.spend()
                     for subschema in self.of_property(node, name):
                         yield from validator.descend(inner, subschema, path=name)
-        elif keyword in _TESTS:
-            self.budget.spend(len(value) // 8 if isinstance(value, list | dict | str) else 0)
-            if not _TESTS[keyword](self, rule, value):
+        elif keyword in ("enum", "pattern", "multipleOf", "uniqueItems"):
+            if not self._holds(keyword, rule, value):
                 yield ValidationError(keyword)
         elif keyword == "unevaluatedProperties" and isinstance(value, dict) and not self._may_backtrack:
             raise Undecided(keyword)
         else:
             for error in Draft202012Validator.VALIDATORS[keyword](validator, rule, value, node) or ():
-                self.budget.spend(5 + len(error.message) // 50)
+                self.budget.spend(5 + len(error.message) // 20)
                 yield error
+
+    def _holds(self, keyword: str, rule: Json, value: Json) -> bool:
+        if keyword == "enum":
+            return self._identity(value) in rule
+        if keyword == "pattern":
+            return not isinstance(value, str) or self.matches(rule, value)
+        if keyword == "multipleOf":
+            return type(value) not in (int, float) or is_multiple(value, rule, self.budget)
+        return not (rule and isinstance(value, list)) or len(set(map(self._identity, value))) == len(value)
+
+    def _identity(self, value: Json) -> str:
+        text = identity(value)
+        self.budget.spend(1 + len(text) // 8)
+        return text
 
 
 _PROPERTIES = ("properties", "patternProperties", "additionalProperties")
-_TESTS: dict[str, Callable[[Validation, Json, Json], bool]] = {
-    "enum": lambda _, rule, value: identity(value) in rule,
-    "pattern": lambda validation, rule, value: not isinstance(value, str) or validation.matches(rule, value),
-    "multipleOf": lambda _, rule, value: type(value) not in (int, float) or is_multiple(value, rule),
-    "uniqueItems": lambda _, rule, value: (
-        not (rule and isinstance(value, list)) or len(set(map(identity, value))) == len(value)
-    ),
-}
+
+
+def _length(value: Json) -> int:
+    return len(value) if isinstance(value, list | dict) else 0
 
 
 def _keyword(keyword: str, validator: Json, rule: Json, value: Json, node: Node) -> _Errors:

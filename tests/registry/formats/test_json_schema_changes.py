@@ -70,6 +70,7 @@ CHANGES = {
     "widen additional properties": (rest(INT), rest(NUMBER), BACKWARD, "`*`"),
     "add a property that a pattern covers": (patterned({"^s": TEXT}), patterned({"^s": TEXT}, s1=TEXT), FULL, ""),
     "add a pattern": (patterned({"^s": TEXT}), patterned({"^s": TEXT, "^i": INT}), BACKWARD, ""),
+    "open: add a pattern": (opened(), opened() | {"patternProperties": {"^s": TEXT}}, FORWARD, "`/^s/`"),
     "add an overlapping pattern": (patterned({"^s": TEXT}), patterned({"^s": TEXT, "^i?s": INT}), NEITHER, ""),
     "require a property": (opened(a=INT), opened("a", a=INT), FORWARD, "`a` REQUIRED_ATTRIBUTE_ADDED"),
     "require a property with a default": (opened(a=ZERO), opened("a", a=ZERO), FULL, ""),
