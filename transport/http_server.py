@@ -221,6 +221,8 @@ class _Connection(asyncio.BufferedProtocol):
         except Exception:  # noqa: BLE001  # no request may end the node
             self._server.log(f"{request.method} {request.target[:200]!a} failed:\n{traceback.format_exc().rstrip()}")
             response = self._server.refusal(500, "The server has failed: see the log of its node.")
+        if len(response.body) > MAX_HELD:
+            response = self._server.refusal(500, f"The response has more than {MAX_HELD} bytes: ask for a part of it.")
         self._handler = None
         if self._transport.is_closing():
             self._forget()

@@ -214,6 +214,15 @@ def test_unfinished_bodies_and_unread_responses_share_a_budget():
     play(script)
 
 
+def test_a_response_beyond_the_whole_budget_is_refused_with_a_sentence(monkeypatch):
+    async def script(scene):
+        status, sentence = await (await scene.client()).ask(request("/large"))
+        assert (status, b"ask for a part" in sentence) == (500, True)
+
+    monkeypatch.setattr(http_server, "MAX_HELD", len(LARGE) - 1)
+    play(script)
+
+
 def test_a_failed_handler_costs_one_request():
     async def script(scene):
         client = await scene.client()
