@@ -36,6 +36,7 @@ PROBE_SECONDS = 10.0  # for the first answer of a cluster that a suite has start
 
 _OWN_CLUSTER = pytest.StashKey[FormattedCluster]()
 _SESSION_TOPIC = pytest.StashKey[bool]()
+_OTHER_TOPIC = pytest.StashKey[bool]()  # the test has a topic in the cluster of the suite's own fixture `kafka`
 
 
 class Worker(Protocol):
@@ -141,6 +142,7 @@ class Fixtures:
         value = self.session_cluster().kafka if circle else request.getfixturevalue("kafka")
         session = self._session
         if session is None or (_addresses(value) is not None and _addresses(value) != session.kafka):
+            request.node.stash[_OTHER_TOPIC] = True
             with Admin(_bootstrap_of("kafka", value)) as admin:
                 _cluster_id("kafka", admin)
                 yield admin
@@ -153,7 +155,7 @@ class Fixtures:
     def _wants_registry(self) -> bool:
         """Whether a test of this run will ask for the registry. Without its libraries, only those tests must fail."""
         items = getattr(self._config.pluginmanager.get_plugin("session"), "items", ())
-        wanted = self._config.getini("kafka_registry") or any(map(_uses_our_registry, items))
+        wanted = self._config.getini("kafka_registry") or any(_uses_ours("schema_registry", item) for item in items)
         return wanted and not missing_libraries()
 
     def _brokers(self) -> int:
@@ -172,9 +174,17 @@ class Fixtures:
         return configs
 
     def _uses_session_cluster(self, item: pytest.Item) -> bool:
+        return self._has_our_address(item) or _uses_ours("schema_registry", item) or _SESSION_TOPIC in item.stash
+
+    def _uses_another_kafka(self, item: pytest.Item) -> bool:
+        named = "kafka" in getattr(item, "funcargs", {})
+        return _OTHER_TOPIC in item.stash or (
+            named and not _uses_ours("kafka", item) and not self._has_our_address(item)
+        )
+
+    def _has_our_address(self, item: pytest.Item) -> bool:
         value = getattr(item, "funcargs", {}).get("kafka")
-        ours = self._session is not None and _addresses(value) == self._session.kafka
-        return ours or _uses_our_registry(item) or _SESSION_TOPIC in item.stash
+        return self._session is not None and _addresses(value) == self._session.kafka
 
     # --- Hooks ---
 
@@ -191,6 +201,12 @@ class Fixtures:
                 "`kafka_cluster`, or ini options such as kafka_brokers",
                 pytrace=False,
             )
+        if _uses_ours("schema_registry", item) and self._uses_another_kafka(item):
+            pytest.fail(
+                "`schema_registry` is in the cluster that Barnabas starts, but your fixture `kafka` names another "
+                "cluster: define `schema_registry` too, for example from Cluster(registry=True).registry",
+                pytrace=False,
+            )
 
     @pytest.hookimpl(hookwrapper=True)  # the older kind of wrapper, which pytest 7 knows too
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
@@ -203,19 +219,22 @@ class Fixtures:
             report.sections.append(("What kafka did", _explain(self._session, self._began_ms)))
 
 
-def _uses_our_registry(item: pytest.Item) -> bool:
+def _uses_ours(fixture: str, item: pytest.Item) -> bool:
     """Many suites have a fixture of this name already. It uses ours only if it has ours as an argument."""
-    for each in reversed(
-        getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).get("schema_registry", ())
-    ):
-        if "schema_registry" not in each.argnames:
+    for each in reversed(_definitions(item).get(fixture, ())):
+        if fixture not in each.argnames:
             return bool(each.func.__module__ == f"{__package__}.plugin")
     return False
 
 
+def _definitions(item: pytest.Item) -> dict[str, Any]:
+    """Return the definitions of each fixture of a test, the nearest one last. pytest has no public name for this."""
+    return getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
+
+
 def _needed_by(fixture: str, item: pytest.Item) -> list[str]:
-    """Return the fixtures that one of a test's fixtures is built on. pytest has no public name for this."""
-    definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
+    """Return the fixtures that one of a test's fixtures is built on."""
+    definitions = _definitions(item)
     names = [fixture]
     for name in names:
         names.extend({needed for each in definitions.get(name, ()) for needed in each.argnames}.difference(names))

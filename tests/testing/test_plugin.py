@@ -251,7 +251,7 @@ def test_any_name_of_a_test_gives_a_valid_topic_name(test):
         (
             """
             import pytest
-            from barnabas import Admin
+            from barnabas import Admin, Cluster
 
             def test_first(kafka): pass
 
@@ -262,8 +262,23 @@ def test_any_name_of_a_test_gives_a_valid_topic_name(test):
             def test_second(kafka, schema_registry):
                 with Admin(kafka) as admin:
                     assert admin.describe_topics(["_schemas"]) and schema_registry.startswith("http://")
+
+            class TestBuiltOnOurs:
+                @pytest.fixture
+                def kafka(self, kafka): return {"servers": kafka}
+
+                def test_it(self, kafka, schema_registry): pass
+
+            class TestAnotherCluster:
+                @pytest.fixture
+                def kafka(self):
+                    with Cluster(1, isolation="thread") as cluster:
+                        yield cluster.kafka
+
+                def test_refused(self, kafka, schema_registry): pass
+                def test_refused_through_its_topic(self, kafka_topic, schema_registry): pass
             """,
-            ["3 passed"],
+            ["2 failed, 4 passed", "but your fixture `kafka` names another cluster"],
         ),
         (
             """
