@@ -104,8 +104,8 @@ def removed(directory: Path, node_id: int, cluster_id: str) -> None:
 
 
 def _here(directory: Path, node_id: int, cluster_id: str) -> FormattedCluster | None:
-    """Return the cluster in this directory, or None if it has another cluster id or does not have this node."""
+    """Return the cluster in this directory, or None if it has another cluster id or no such broker or controller."""
     formatted = read_formatted(directory)
     if formatted is None or formatted.cluster_id != cluster_id:
         return None
-    return formatted if any(node.id == node_id for node in formatted.config.nodes) else None
+    return formatted if any(node.id == node_id and not node.is_client for node in formatted.config.nodes) else None
