@@ -31,7 +31,9 @@ class Planned(NamedTuple):
 
 
 def plan(scenario: Scenario, seed: int, nodes: list[int]) -> list[Planned]:
-    """Return all faults of a run in the order of time."""
+    """Return all faults of a run in the order of time. Only brokers and controllers are chosen at random."""
+    clients = scenario.cluster_config().client_ids
+    nodes = [node for node in nodes if node not in clients]
     end = scenario.timeline.impact
     found: list[Planned] = []
     for number, fault in enumerate(scenario.faults):

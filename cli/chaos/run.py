@@ -80,7 +80,8 @@ class _Run:
         scenario, timeline, part = self.scenario, self.scenario.timeline, self.scenario.workload
         load = os.getloadavg()[0]
         configs = {"min.insync.replicas": str(part.min_insync), "durability": part.durability}
-        self.cluster.create_topic(TOPIC, part.partitions, min(part.replication, len(self.injector.nodes)), configs)
+        replication = min(part.replication, len(self.cluster.formatted.config.brokers))
+        self.cluster.create_topic(TOPIC, part.partitions, replication, configs)
         self.cluster.await_isr(TOPIC)
         workload = ClientWorkload(self.cluster.bootstrap, part, self.record, self.seed)
         planned = plan(scenario, self.seed, self.injector.nodes)

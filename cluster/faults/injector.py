@@ -101,6 +101,8 @@ class FaultInjector:
     def inject(self, fault: NodeFault) -> str:
         """Inject a fault, and return a sentence about what was done. The fault is in force on return."""
         node = None if fault.node == ALL_NODES else local_node(self.formatted, fault.node)
+        if fault.do == "cut" and fault.other in self.formatted.config.client_ids:
+            node = self.formatted.config.node(fault.other)
         if node is not None and node.is_client and fault.do in (*LINKS, *INJECTED):
             raise ClusterRefused(
                 f"node {node.id} is a {node.actors[0]}, and `{fault.do}` is a fault of brokers and controllers: kill, "
@@ -244,7 +246,8 @@ class FaultInjector:
         return LinkControl(self.formatted)
 
     def _strike_links(self, fault: NodeFault) -> str:
-        links, others = self._links, [node for node in self.nodes if node != fault.node]
+        links, clients = self._links, self.formatted.config.client_ids
+        others = [node for node in self.nodes if node != fault.node and node not in clients]
         match fault.do:
             case "isolate":
                 links.isolate(fault.node)
