@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.process_registry import STOP_PATIENCE, living, terminate
 from ..node.process import run_forked
-from .fork_server import ForkServer
+from .fork_server import ForkServer, ReportPipe
 from .startup import await_process, log_of
 
 
@@ -17,9 +17,21 @@ from .startup import await_process, log_of
 def companion(formatted: FormattedCluster, node: int, say: Callable[[str], None]) -> Iterator[None]:
     """Fork the node, and stop it at the end. This process must have no thread yet.
 
-    If the node ends earlier, this process gets SIGTERM, and the `with` statement raises ClusterRefused.
+    If the node ends earlier, this process gets SIGTERM, and the `with` statement raises ClusterRefused. If this
+    process is killed, the node gets SIGTERM.
     """
-    launcher = ForkServer(formatted, run_forked)
+    lifeline, held = os.pipe()  # nothing is written: a read returns when this process has ended
+
+    def end_with_parent() -> None:
+        os.read(lifeline, 1)
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    def run(formatted: FormattedCluster, node: int, channel: ReportPipe) -> int:
+        os.close(held)
+        threading.Thread(target=end_with_parent, name="lifeline", daemon=True).start()
+        return run_forked(formatted, node, channel)
+
+    launcher = ForkServer(formatted, run)
     leaving = threading.Event()
     failures: list[str] = []
 
@@ -41,6 +53,8 @@ def companion(formatted: FormattedCluster, node: int, say: Callable[[str], None]
     finally:
         leaving.set()
         terminate([process for process in living(formatted.directory) if process.node == node], STOP_PATIENCE)
+        os.close(lifeline)
+        os.close(held)
     watcher.join()
     if failures:
         raise ClusterRefused(failures[0])
