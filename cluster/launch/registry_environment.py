@@ -19,10 +19,10 @@ PREFIX = "SCHEMA_REGISTRY_"
 SERVERS = "KAFKASTORE_BOOTSTRAP_SERVERS"
 
 _SWITCHES = {"LISTENERS", "HOST_NAME", SERVERS, "KAFKASTORE_CONNECTION_URL"}  # only a registry's own service has these
-_OF_OTHERS = re.compile(r"URL|SERVICE_(HOST|PORT\w*)|PORT_[0-9]+_TCP\w*")  # for clients, and from Kubernetes
+_OF_OTHERS = re.compile(r"URL|(\w+_)?(SERVICE_(HOST|PORT\w*)|PORT_[0-9]+_TCP\w*)")  # for clients, and from Kubernetes
 _JAVA = re.compile(r"(HEAP_|JVM_PERFORMANCE_|JMX_)?OPTS")
 _HARMLESS = re.compile(
-    r"HOST_NAME|HOST_PORT|DEBUG|(LOG4J|JMX|METRICS?|CUB|SCHEMA_CACHE|THREAD_POOL|LEADER_(CONNECT|READ))_\w+"
+    r"HOST_NAME|(HOST_)?PORT|DEBUG|(LOG4J|JMX|METRICS?|CUB|SCHEMA_CACHE|THREAD_POOL|LEADER_(CONNECT|READ))_\w+"
     r"|KAFKASTORE_(TOPIC_REPLICATION_FACTOR|(INIT_)?TIMEOUT(_MS)?|GROUP_ID|WRITE_MAX_RETRIES)"
     r"|(SCHEMA_REGISTRY_)?GROUP_ID|COMPRESSION_ENABLE|IDLE_TIMEOUT_MS|SHUTDOWN_GRACEFUL_MS|REQUEST_LOGGER_NAME"
 )
@@ -56,11 +56,11 @@ def read_registry(environment: Mapping[str, str], listeners: Sequence[Listener])
         for variable, value in sorted(environment.items())
         if (name := variable.removeprefix(PREFIX)) != variable and value.strip() and not _OF_OTHERS.fullmatch(name)
     }
-    if "PORT" in given and given["PORT"].value.startswith("tcp://"):  # Kubernetes sets that too
-        del given["PORT"]
+    for name in [name for name in given if name.endswith("PORT") and given[name].value.startswith("tcp://")]:
+        del given[name]  # Kubernetes sets these too
     if _SWITCHES.isdisjoint(given):
         return RegistrySettings(None, [setting.source for setting in given.values()])
-    http = _http(given.pop("LISTENERS", None), given.pop("PORT", None))
+    http = _listener(given.pop("LISTENERS")) if "LISTENERS" in given else _everywhere(given.pop("PORT", None))
     if any(host_and_port(listener.address)[1] == http.port for listener in listeners):
         raise ConfigError(f"the registry and the broker both have the port {http.port}: change {PREFIX}LISTENERS.")
     _check_servers(given.pop(SERVERS, None), listeners)
@@ -69,9 +69,11 @@ def read_registry(environment: Mapping[str, str], listeners: Sequence[Listener])
     return RegistrySettings(http, [setting.source for name, setting in given.items() if name not in _FIXED])
 
 
-def _http(listeners: Setting | None, port: Setting | None) -> Endpoint:
-    if listeners is None:
-        return Endpoint(EVERY_INTERFACE, REGISTRY_PORT if port is None else whole(port, 1, 65535))
+def _everywhere(port: Setting | None) -> Endpoint:
+    return Endpoint(EVERY_INTERFACE, REGISTRY_PORT if port is None else whole(port, 1, 65535))
+
+
+def _listener(listeners: Setting) -> Endpoint:
     scheme, _, address = listeners.value.removesuffix("/").partition("://")
     endpoint = parse_address(EVERY_INTERFACE + address if address.startswith(":") else address)
     if scheme.lower() != "http" or endpoint is None or endpoint.port == 0:
