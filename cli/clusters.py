@@ -124,7 +124,8 @@ def run_up(arguments: argparse.Namespace) -> int:
         gone = {report.node for report in started.ended}
         for node in formatted.config.nodes:
             if node.id not in gone:
-                print(f"node {node.id}: {' and '.join(node.actors)} at {node.address.removeprefix('tcp://')}")
+                place = formatted.registry if node.is_registry else node.address.removeprefix("tcp://")
+                print(f"node {node.id}: {' and '.join(node.actors)} at {place}")
         for trouble in started.troubles:
             say(trouble)
         if started.serving:
@@ -321,7 +322,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
                 "data": str(formatted.config.data_of(node)),
                 "reason": failure_of(formatted.directory, node.id) if process is None else None,
                 **({"workload": workloads.get(node.id)} if node.has_workload else {}),
-                **({"registry": registry} if node.is_registry else {}),
+                **({"registry": None if process is None else registry} if node.is_registry else {}),
                 "disk_full": node.id in full,
                 "cluster": formatted.config.cluster.name,
             }
