@@ -11,11 +11,16 @@ import subprocess
 import sys
 import threading
 import tomllib
+from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from barnabas import Cluster
+from barnabas.cli.chaos.plan import plan
+from barnabas.cli.chaos.scenario import ClusterPart, RandomPart, Scenario
+from barnabas.cli.main import main
 from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.config.overrides import with_registry
@@ -23,9 +28,11 @@ from barnabas.cluster.directory.event_file import Tails
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, Listener, read_formatted
 from barnabas.cluster.directory.process_registry import living
+from barnabas.cluster.directory.process_registry import record as record_process
+from barnabas.cluster.faults.injector import FaultInjector, NodeFault
 from barnabas.cluster.launch.backends import NotPossible
 from barnabas.cluster.launch.registry_environment import read_registry
-from barnabas.cluster.launch.scaling import added
+from barnabas.cluster.launch.scaling import added, removed, stopped
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import stop
 from barnabas.cluster.node import registry_libraries
@@ -51,6 +58,17 @@ def barnabas(*words, code=0):
     )
     assert done.returncode == code, done.stderr
     return done.stdout + done.stderr
+
+
+@pytest.fixture
+def command(capsys):
+    """Run a command that forks no node, without the start of an interpreter."""
+
+    def run(*words):
+        assert main([str(word) for word in words]) == 0
+        return capsys.readouterr().out
+
+    return run
 
 
 def ports(count):
@@ -113,6 +131,22 @@ def test_a_cluster_gets_a_registry_keeps_its_port_and_loses_it_without_a_trace(t
     assert "http" not in json.loads((tmp_path / "cluster.json").read_text())["config"]["node"][0]  # 0.2.0 refuses it
 
 
+@pytest.mark.parametrize("actor", ["registry", "producer"])
+def test_the_removal_of_a_broker_leaves_a_client_node_with_that_id_alone(tmp_path, actor):
+    formatted = format_cluster(parse(BROKER + REGISTRY.replace("registry", actor)).with_data(str(tmp_path)))
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+        record_process(tmp_path, 2, process.pid)
+        assert (stopped(tmp_path, 2, formatted.cluster_id), process.poll()) == (False, None)
+    removed(tmp_path, 2, formatted.cluster_id)
+    assert read_formatted(tmp_path).config == formatted.config
+
+
+def test_a_level_that_the_data_directory_pins_refuses_a_registry(tmp_path):
+    format_cluster(local(1, data=str(tmp_path)).with_level(1))
+    with pytest.raises(ConfigError, match="cannot read"), Cluster(1, registry=True, data=tmp_path, isolation="thread"):
+        pass
+
+
 def test_missing_libraries_get_one_sentence_before_anything_is_stored(tmp_path, monkeypatch):
     monkeypatch.setattr(registry_libraries, "MODULES", {"h11": "h11", "absent": "no_such.library"})
     with pytest.raises(ClusterRefused, match=r"needs absent: pip install 'barnabas\[registry\]'$"):
@@ -126,14 +160,32 @@ def test_the_check_knows_every_library_of_the_extra():
     assert registry_libraries.MODULES.keys() == extra
 
 
+# --- Chaos ---
+
+
+def test_random_faults_of_a_scenario_hit_only_brokers_and_controllers(tmp_path):
+    (tmp_path / "c.toml").write_text(BROKER + REGISTRY)
+    cluster = ClusterPart(file=str(tmp_path / "c.toml"))
+    scenario = Scenario("x", cluster=cluster, random=RandomPart({"isolate": 1})).lasting(300)
+    assert {planned.target for planned in plan(scenario, 1, [1, 2])} == {"1"}
+
+
+def test_faults_of_links_know_that_the_registry_has_none(tmp_path, monkeypatch):
+    monkeypatch.setattr(FaultInjector, "_links", Mock())
+    injector = FaultInjector(format_cluster(with_registry(local(3, data=str(tmp_path)))), Mock())
+    assert injector.inject(NodeFault("bridge", 1)) == "only node 1 still reaches both [2] and [3]"
+    with pytest.raises(ClusterRefused, match="node 4 is a registry"):
+        injector.inject(NodeFault("cut", 1, 4))
+
+
 # --- Cluster ---
 
 
-@pytest.mark.parametrize(("brokers", "isolation"), [(1, "thread"), pytest.param(3, "process", marks=pytest.mark.long)])
-def test_schemas_live_through_kills_forks_and_restores(brokers, isolation):
+def test_schemas_live_through_kills_forks_and_restores():
+    """tests/registry/test_ids.py has kills and a restore with processes."""
     before = set(threading.enumerate())
-    with Cluster(brokers, registry=True, isolation=isolation) as cluster:
-        url, node = cluster.registry, brokers + 1
+    with Cluster(1, registry=True, isolation="thread") as cluster:
+        url, node = cluster.registry, 2
         events = Tails({node: cluster.directory / f"node-{node}"})
         assert [event.event for event in events.poll()] == ["RegistryServing"]
         assert register(url, "a") == 1
@@ -189,20 +241,24 @@ def test_a_cluster_without_a_registry_imports_nothing_of_it():
 
 
 @pytest.mark.long
-def test_commands_add_show_kill_and_restart_the_registry(tmp_path):
+def test_commands_add_show_kill_and_restart_the_registry(tmp_path, command):
     data, [port] = ("--data", tmp_path), ports(1)
     url = f"http://127.0.0.1:{port}"
     try:
-        barnabas("up", "-d", "--brokers", 1, *data)
-        stop(tmp_path)
-        assert f"schema registry: {url}\n" in barnabas("up", "-d", "--registry-port", port, *data)
+        format_cluster(local(1, data=str(tmp_path)))
+        said = barnabas("up", "-d", "--registry-port", port, *data)
+        assert f"node 2: registry at {url}\n" in said
+        assert f"schema registry: {url}\n" in said
         register(url, "a")
-        assert "node 2" in barnabas("chaos", "kill", "registry", *data)
-        assert [process.node for process in living(tmp_path)] == [1]
+        assert "node 2" in command("chaos", "kill", "registry", *data)
+        assert [(row["state"], row.get("registry")) for row in json.loads(command("ps", "--json", *data))] == [
+            ("running", None),
+            ("dead", None),
+        ]
         barnabas("restart", 2, *data)
         assert subjects(url) == ["a"]
-        assert f"registry 2 serves at {url}: 1 subject, 1 schema\n" in barnabas("ps", *data)
-        barnabas("dashboard", "--snapshot", tmp_path / "screen.txt", "--size", "120x40", *data)
+        assert f"registry 2 serves at {url}: 1 subject, 1 schema\n" in command("ps", *data)
+        command("dashboard", "--snapshot", tmp_path / "screen.txt", "--size", "120x40", *data)
         screen = (tmp_path / "screen.txt").read_text()
         assert [line.split()[1] for line in screen.splitlines() if line.startswith("2 ") and url in line] == ["serving"]
         assert "_schemas-0" not in screen
@@ -235,6 +291,8 @@ def test_the_usual_variables_of_confluent_are_obeyed_or_named():
     assert read_registry(given, LISTENERS) == (("*", 8081), ["SCHEMA_REGISTRY_HOST_NAME"])
     given = variables(LISTENERS="http://0.0.0.0:8085", SCHEMA_COMPATIBILITY_LEVEL="backward", HEAP_OPTS="-Xmx1G")
     assert read_registry(given, LISTENERS) == (("*", 8085), ["SCHEMA_REGISTRY_HEAP_OPTS"])
+    given = variables(LISTENERS="http://0.0.0.0:8085", PORT="8086", UI_SERVICE_HOST="ui", UI_PORT="tcp://10.0.0.1:80")
+    assert read_registry(given, LISTENERS) == (("*", 8085), ["SCHEMA_REGISTRY_PORT"])
 
 
 @pytest.mark.parametrize(
@@ -261,11 +319,15 @@ def test_a_variable_about_access_or_data_is_never_ignored(name, value):
 
 
 @pytest.mark.long
-def test_a_container_keeps_its_schemas_in_the_volume_of_its_broker_and_ends_with_its_registry(tmp_path):
+def test_a_container_keeps_its_schemas_in_the_volume_of_its_broker_and_its_nodes_end_together(tmp_path):
     kafka, http = ports(2)
     url = f"http://127.0.0.1:{http}"
     given = {"KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{kafka}", **variables(LISTENERS=url)}
-    for data, volume, before, victim in ("a", "one", [], 1), ("b", "one", ["s"], 2), ("b", "two", [], 1):
+    for data, volume, before, victim, ending, code in (
+        ("a", "one", [], 1, signal.SIGTERM, 0),
+        ("b", "one", ["s"], 2, signal.SIGKILL, 1),
+        ("b", "two", [], 1, signal.SIGKILL, -signal.SIGKILL),
+    ):
         with subprocess.Popen(
             [sys.executable, "-m", "barnabas", "container", "--data", tmp_path / data],
             env={**os.environ, **given, "KAFKA_LOG_DIRS": str(tmp_path / volume)},
@@ -275,13 +337,15 @@ def test_a_container_keeps_its_schemas_in_the_volume_of_its_broker_and_ends_with
             try:
                 assert any("node 2 serves" in line for line in container.stdout)
                 assert (subjects(url), register(url, "s")) == (before, 1)
-                living(tmp_path / data)[victim - 1].signal(signal.SIGTERM if victim == 1 else signal.SIGKILL)
-                assert (container.wait(60), living(tmp_path / data)) == (victim - 1, [])
+                living(tmp_path / data)[victim - 1].signal(ending)
+                assert container.wait(60) == code
+                assert not living(tmp_path / data) or (code < 0 and eventually(lambda: not living(tmp_path / "b")))
             finally:
                 stop(tmp_path / data, 0)
 
 
 @pytest.mark.long
-def test_the_benchmark_finds_every_schema_that_it_wrote():
-    report = json.loads(barnabas("bench", "registry", "--schemas", 20, "--seconds", 0.2, "--times", 1, "--json"))
+def test_the_benchmark_finds_every_schema_that_it_wrote(command, monkeypatch):
+    monkeypatch.setattr("barnabas.bench.registry.Cluster", partial(Cluster, 1))
+    report = json.loads(command("bench", "registry", "--schemas", 20, "--seconds", 0.2, "--times", 1, "--json"))
     assert min(report["by_id"]["per_s"], report["by_schema"]["per_s"]) > 0
