@@ -56,6 +56,7 @@ def topic(registry_cluster, subject):
     return subject
 
 
+@pytest.mark.long
 def test_the_life_of_a_subject(run, subject):
     subject += "/a b"
     code, out, _ = run("schema", "register", subject, "s.avsc", "--json", avsc="\ufeff" + record("subject", "a"))
@@ -84,7 +85,7 @@ def test_the_life_of_a_subject(run, subject):
     assert (code, "not found" in said) == (1, True)
 
 
-@pytest.mark.parametrize("suffix", ["avsc", "json", pytest.param("proto", marks=pytest.mark.long)])
+@pytest.mark.parametrize("suffix", ["avsc", *(pytest.param(one, marks=pytest.mark.long) for one in ("json", "proto"))])
 def test_records_are_written_and_shown_as_json(run, topic, suffix):
     name, inner, outer = SCHEMAS[suffix]
     run("schema", "register", f"{topic}-key", f"s.{suffix}", **{suffix: inner})
@@ -107,6 +108,7 @@ def test_records_are_written_and_shown_as_json(run, topic, suffix):
     assert run("consume", topic, *ALL, "--decode", "--format", "{key}|{value}")[1] == shown * 2
 
 
+@pytest.mark.long
 def test_confluents_serializers_and_the_commands_read_each_other(run, topic, registry_cluster):
     context = SerializationContext(topic, MessageField.VALUE)
     with SchemaRegistryClient({"url": registry_cluster.registry}) as client:
