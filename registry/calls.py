@@ -98,6 +98,6 @@ def version_number(text: str) -> int:
 
 def new_subject(name: str) -> str:
     """Return the name if a subject may have it."""
-    if not name.isprintable():
+    if re.search(r"[\x00-\x1f\x7f-\x9f]", name):
         raise RegistryError(Code.INVALID_SUBJECT, f"The subject {name!a} is not valid: it has control characters.")
     return name

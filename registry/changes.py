@@ -1,4 +1,7 @@
-"""Changes the registry: checks a request against the state, and writes its records. One change runs at a time.
+"""Changes the registry: checks a request against the state, and writes its records. One change writes at a time.
+
+A registration parses and compares before its turn, so that a slow schema delays no other subject. In its turn, it only
+makes sure that the facts that it has used are still true.
 
 A new id is stored as the highest one before a schema gets it. So the next process of the registry knows every id that
 a write of this one may still bring to the topic, and so does a registry that starts after the schema was deleted.
@@ -10,6 +13,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 from msgspec.structs import replace
 
@@ -33,11 +37,14 @@ class Changes:
         self._log, self._lookup, self._directory, self._on_change = log, lookup, directory, on_change
         self._highest_id = read_highest_id(directory)
         self._lock = asyncio.Lock()
+        self._registering: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # by subject
 
     @asynccontextmanager
     async def _turn(self) -> AsyncIterator[Subjects]:
         async with self._lock:
             await self._log.loaded.wait()
+            if self._log.unsettled:  # this record follows the one that is in doubt, so the state is certain after it
+                await self._reserve(self._log.subjects, 0)
             if self._log.subjects.overruled:
                 await self._log.write(list(self._log.subjects.overruled.items()))
             yield self._log.subjects
@@ -51,44 +58,59 @@ class Changes:
 
     async def register(self, subject: str, candidate: Candidate, number: int = 0, version: int = 0) -> Version:
         """Return the version of the subject with this schema. `number` and `version` are for the mode IMPORT."""
-        while True:
-            known = await self._lookup.find(self._log.subjects, subject, candidate)
-            if known is not None and number in (0, known.id) and (not number or version in (0, known.version)):
-                return known
-            async with self._turn() as subjects:
-                if await self._lookup.find(subjects, subject, candidate) != known:
-                    continue
-                content = await self._lookup.content(subjects, subject, candidate)
-                mode = _writable(subjects, subject)
-                if mode == "IMPORT":
-                    new = _imported(subjects, subject, content, number, version)
-                    await self._reserve(subjects, max(new.id, subjects.highest_id))
-                else:
-                    new = await self._next_version(subjects, subject, content, number, version)
-                await self._log.write([(key_of(new), new)])
-                if subjects.by_name.get(subject, {}).get(new.version) == new:  # otherwise a late record was first
-                    self._on_change("registered", subject, new.version, new.id)
-                    return new
 
-    async def _next_version(
-        self, subjects: Subjects, subject: str, content: Content, number: int, version: int
-    ) -> Version:
+        async def registered(subjects: Subjects) -> Version | None:
+            known = await self._lookup.find(subjects, subject, candidate)
+            fits = known is not None and (not number or (number == known.id and version in (0, known.version)))
+            return known if fits else None
+
+        if known := await registered(self._log.subjects):
+            return known
+        async with self._registering.setdefault(subject, asyncio.Lock()):
+            while True:
+                await self._log.loaded.wait()
+                subjects = self._log.subjects
+                facts = _facts(subjects, subject, candidate)
+                if known := await registered(subjects):
+                    return known
+                content = await self._lookup.content(subjects, subject, candidate)
+                importing = _writable(subjects, subject) == "IMPORT"
+                if not importing:
+                    await self._check(subjects, subject, content, number, version)
+                async with self._turn() as now:
+                    if _facts(now, subject, candidate) != facts:
+                        continue
+                    if importing:
+                        new = _imported(subjects, subject, content, number, version)
+                        await self._reserve(subjects, new.id)
+                    else:
+                        given = await self._id_of(subjects, content)
+                        new = _version(subject, _following(subjects, subject), given, content)
+                    await self._log.write([(key_of(new), new)])
+                    if subjects.by_name.get(subject, {}).get(new.version) == new:  # otherwise a late record was first
+                        self._on_change("registered", subject, new.version, new.id)
+                        return new
+
+    async def _check(self, subjects: Subjects, subject: str, content: Content, number: int, version: int) -> None:
         following = _following(subjects, subject)
         if number:
             raise RegistryError(Code.NOT_PERMITTED, f"Subject '{subject}' is not in import mode: leave out the id.")
         if version not in (0, following) or following > HIGHEST_NUMBER:
             raise RegistryError(Code.INVALID_SCHEMA, f"Invalid schema: its version cannot be {version or following}.")
+        level = subjects.level(subject)
         if problems := await self._lookup.problems(subjects, subject, content):
-            level = subjects.level(subject)
             beginning = f"Schema being registered is incompatible with an earlier schema for subject '{subject}'"
             raise RegistryError(Code.INCOMPATIBLE, f"{beginning} ({level}). {' '.join(problems)}")
-        number = next((same.id for same in subjects.with_content(content)), 0)
-        if not number:
-            number = max(self._highest_id, subjects.highest_id) + 1
-            if number > HIGHEST_NUMBER:
-                raise RegistryError(Code.NOT_PERMITTED, "All ids are used.")
-            await self._reserve(subjects, number)
-        return _version(subject, following, number, content)
+
+    async def _id_of(self, subjects: Subjects, content: Content) -> int:
+        """Return the id that the schema has in any subject, or reserve a new one."""
+        if same := subjects.with_content(content):
+            return same[0].id
+        number = max(self._highest_id, subjects.highest_id) + 1
+        if number > HIGHEST_NUMBER:
+            raise RegistryError(Code.NOT_PERMITTED, "All ids are used.")
+        await self._reserve(subjects, number)
+        return number
 
     async def _reserve(self, subjects: Subjects, number: int) -> None:
         self._highest_id = max(self._highest_id, subjects.highest_id, number)
@@ -172,6 +194,13 @@ def _writable(subjects: Subjects, subject: str | None) -> Mode:
         who = "The registry" if subject is None else f"Subject '{subject}'"
         raise RegistryError(Code.NOT_PERMITTED, f"{who} is in read-only mode.")
     return mode
+
+
+def _facts(subjects: Subjects, subject: str, candidate: Candidate) -> object:
+    """Return all that the checks of a registration depend on."""
+    names = {subject, *(reference.subject for reference in candidate.references)}
+    versions = {name: subjects.versions(name, deleted=True) for name in names}
+    return subjects, versions, subjects.level(subject), subjects.normalizes(subject), subjects.mode(subject)
 
 
 def _following(subjects: Subjects, subject: str) -> int:

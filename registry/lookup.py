@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
-from .parsed_schemas import ParsedSchemas, invalid, missing
+from .errors import RegistryError
+from .parsed_schemas import MAX_REFERENCES, ParsedSchemas, invalid, missing
 from .records import Content, Kind, Reference, Version
 from .subjects import LATEST, Subjects
 
@@ -37,14 +38,16 @@ class Lookup:
         """Return the form in which the schema is stored. `deleted` allows references to deleted versions."""
         if len(candidate.text.encode()) > MAX_SCHEMA_BYTES:
             raise invalid(f"it has more than {MAX_SCHEMA_BYTES} bytes.")
+        if len(candidate.references) > MAX_REFERENCES:
+            raise invalid(f"it has more than {MAX_REFERENCES} references.")
         references = tuple(_pinned(subjects, one, candidate.kind, deleted=deleted) for one in candidate.references)
-        normalize = candidate.normalize or subjects.normalizes(subject)
-        if not normalize and subjects.with_content(known := (candidate.kind, _without_blanks(candidate), references)):
+        form = "normalized" if candidate.normalize or subjects.normalizes(subject) else ""
+        if not form and subjects.with_content(known := (candidate.kind, _without_blanks(candidate), references)):
             return known  # the usual look-up of a serializer needs no parsing
-        schema = await self.parsed.parse(subjects, (candidate.kind, candidate.text, references))
-        if not normalize:
-            return candidate.kind, schema.text, references
-        return candidate.kind, await asyncio.to_thread(lambda: schema.normalized), _in_order(references)
+        text = await self.parsed.text(subjects, (candidate.kind, candidate.text, references), form)
+        if len(text.encode()) > MAX_SCHEMA_BYTES:  # a client must be able to send what the registry serves
+            raise invalid(f"it has more than {MAX_SCHEMA_BYTES} bytes in the form in which the registry stores it.")
+        return candidate.kind, text, _in_order(references) if form else references
 
     async def find(
         self, subjects: Subjects, subject: str, candidate: Candidate, *, deleted: bool = False
@@ -58,9 +61,9 @@ class Lookup:
             return max(same, key=lambda one: one.version, default=None)
         for version in reversed(subjects.versions(subject, deleted=deleted)):  # it may be stored as it came
             if (version.schema_type, _in_order(version.references)) == (content[0], content[2]):
-                stored = Candidate(*version.content, normalize=True)
-                if await self.content(subjects, subject, stored, deleted=True) == content:
-                    return version
+                with suppress(RegistryError):  # another registry may have stored what this one cannot parse
+                    if await self.parsed.text(subjects, version.content, "normalized") == content[1]:
+                        return version
         return None
 
     async def problems(self, subjects: Subjects, subject: str, content: Content) -> list[str]:

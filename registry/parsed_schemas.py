@@ -1,13 +1,19 @@
 """Parses schemas with their references, and remembers the results.
 
-Parsing and comparing run in worker threads, so that the node answers other clients meanwhile.
+Parsing and comparing run in worker threads, so that the node answers other clients meanwhile. Large schemas
+take turns, so that they use one thread and the memory of one parser, and small ones pass them.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import nullcontext
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TypeVar
+from weakref import WeakValueDictionary
 
 from . import formats
 from .errors import Code, RegistryError
@@ -18,10 +24,11 @@ from .subjects import Subjects
 MAX_REFERENCES = 1_000  # large projects have some hundred files of Protobuf
 MAX_REFERENCED_TEXT = 8 << 20  # characters; a parsed schema needs many times the memory of its text
 CACHED_TEXT = 8 << 20  # characters of the remembered schemas and their references
-ENTRY_COST = {
-    "PROTOBUF": 30_000
-}  # characters that a schema counts beside its text: it has a copy of each built-in import
-OTHER_ENTRY_COST = 2_000
+PROTOBUF_COST = 30_000  # characters that a schema counts beside its text: it has a copy of each built-in import
+OTHER_COST = 2_000
+LARGE_TEXT = 32 << 10  # characters of a schema and its references
+
+T = TypeVar("T")
 
 
 def sources_of(subjects: Subjects, references: Sequence[Reference]) -> tuple[Source, ...]:
@@ -39,7 +46,7 @@ def sources_of(subjects: Subjects, references: Sequence[Reference]) -> tuple[Sou
             sources.setdefault(waiting.pop(), Source(reference.name, version.schema))
             continue
         begun.add(reference)
-        size += len(version.schema)
+        size += len(reference.name) + len(version.schema)
         if len(begun) > MAX_REFERENCES:
             raise invalid(f"it needs more than {MAX_REFERENCES} other schemas.")
         if size > MAX_REFERENCED_TEXT:
@@ -64,52 +71,93 @@ def missing(reference: Reference) -> RegistryError:
     )
 
 
+@dataclass
+class _Entry:
+    """One schema. The requests that need it at the same time share the work, and also a refusal."""
+
+    size: int  # characters, with its references
+    busy: asyncio.Lock = field(default_factory=asyncio.Lock)
+    schema: Schema | None = None
+    refusal: str = ""
+    forms: dict[str, str] = field(default_factory=dict)
+
+    def is_done(self) -> bool:
+        return self.schema is not None or bool(self.refusal)
+
+
+_Key = tuple[str, str, tuple[Source, ...]]
+
+
 class ParsedSchemas:
-    """The schemas that were parsed last. The text of a reference is part of the key, so no entry can be outdated."""
+    """The schemas that were used last. The text of a reference is part of the key, so no entry can be outdated.
+
+    The methods raise RegistryError if a schema is not valid.
+    """
 
     def __init__(self) -> None:
-        self._cache: OrderedDict[tuple[str, str, tuple[Source, ...]], tuple[Schema, int]] = OrderedDict()
+        self._entries: WeakValueDictionary[_Key, _Entry] = WeakValueDictionary()  # in use, or in the cache
+        self._cache: OrderedDict[_Key, tuple[_Entry, int]] = OrderedDict()
         self._size = 0
+        self._large = asyncio.Lock()
 
-    async def parse(self, subjects: Subjects, content: Content) -> Schema:
-        """Raises RegistryError if the schema is not valid."""
-        kind, text, references = content
-        key = (kind, text, sources_of(subjects, references))
-        if key not in self._cache:
-            try:
-                schema = await asyncio.to_thread(_parse_whole, *key)
-            except InvalidSchema as error:
-                raise invalid(str(error)) from None
-            size = (
-                ENTRY_COST.get(kind, OTHER_ENTRY_COST)
-                + len(text)
-                + len(schema.text)
-                + sum(len(source.text) for source in key[2])
-            )
-            while self._cache and self._size + size > CACHED_TEXT:
-                self._size -= self._cache.popitem(last=False)[1][1]
-            if key not in self._cache:  # another request may have been faster
-                self._cache[key] = (schema, size)
-                self._size += size
-        self._cache.move_to_end(key)
-        return self._cache[key][0]
+    async def text(self, subjects: Subjects, content: Content, form: str = "") -> str:
+        """Return the text to store, or the form "normalized" or "serialized" of the schema."""
+        entry, schema = await self._parse(subjects, content)
+        if not form:
+            return schema.text
+        if form not in entry.forms:
+            async with entry.busy:
+                if form not in entry.forms:
+                    entry.forms[form] = await self._in_thread(
+                        entry.size, lambda: schema.normalized if form == "normalized" else schema.formatted(form)
+                    )
+        return entry.forms[form]
 
     async def problems(
         self, subjects: Subjects, content: Content, earlier: Sequence[Version], level: Level
     ) -> list[str]:
         """Say why a schema is not compatible with these versions, for the newest one with which it is not."""
-        new = await self.parse(subjects, content)
+        ours, new = await self._parse(subjects, content)
         for version in reversed(earlier) if level != "NONE" else ():
             if version.schema_type != content[0]:
                 return [f"Version {version.version} has the type {version.schema_type}, the new schema {content[0]}."]
-            old = await self.parse(subjects, version.content)
-            try:
-                found = await asyncio.to_thread(_compare, new, old, version.version, level)
-            except InvalidSchema as error:
-                raise invalid(str(error)) from None
-            if found:
+            theirs, old = await self._parse(subjects, version.content)
+            compare = partial(_compare, new, old, version.version, level)
+            if found := await self._in_thread(max(ours.size, theirs.size), compare):
                 return found
         return []
+
+    async def _parse(self, subjects: Subjects, content: Content) -> tuple[_Entry, Schema]:
+        kind, text, references = content
+        key = (kind, text, sources_of(subjects, references))
+        entry = self._entries.get(key)
+        if entry is None:
+            entry = self._entries[key] = _Entry(len(text) + sum(len(one.name) + len(one.text) for one in key[2]))
+        if not entry.is_done():
+            async with entry.busy:
+                if not entry.is_done():
+                    try:
+                        entry.schema = await self._in_thread(entry.size, partial(_parse_whole, *key))
+                    except RegistryError as error:
+                        entry.refusal = str(error)
+                        del self._entries[key]  # a later request tries again: the compiler may have been killed
+        if entry.schema is None:
+            raise RegistryError(Code.INVALID_SCHEMA, entry.refusal)
+        if key not in self._cache:
+            size = (PROTOBUF_COST if kind == "PROTOBUF" else OTHER_COST) + entry.size + len(entry.schema.text)
+            while self._cache and self._size + size > CACHED_TEXT:
+                self._size -= self._cache.popitem(last=False)[1][1]
+            self._cache[key] = (entry, size)
+            self._size += size
+        self._cache.move_to_end(key)
+        return entry, entry.schema
+
+    async def _in_thread(self, size: int, work: Callable[[], T]) -> T:
+        async with self._large if size > LARGE_TEXT else nullcontext():
+            try:
+                return await asyncio.to_thread(work)
+            except InvalidSchema as error:
+                raise invalid(str(error)) from None
 
 
 def _parse_whole(kind: str, text: str, sources: tuple[Source, ...]) -> Schema:

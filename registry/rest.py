@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
@@ -60,11 +59,9 @@ class Api:
 
     async def _shown(self, call: Call, version: Version) -> Version:
         """Return the version with its schema in the format that the call asks for."""
-        name = call.query.get("format")
-        if not name:
+        if call.query.get("format") != "serialized" or version.schema_type != "PROTOBUF":
             return version
-        schema = await self._lookup.parsed.parse(self._subjects, version.content)
-        return replace(version, schema=await asyncio.to_thread(schema.formatted, name))
+        return replace(version, schema=await self._lookup.parsed.text(self._subjects, version.content, "serialized"))
 
     # --- Schemas ---
 

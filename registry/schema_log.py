@@ -38,8 +38,10 @@ class SchemaLog:
         self.subjects = Subjects()
         self.loaded = asyncio.Event()
         self.obstacle = ""  # why the topic cannot be read or written; empty if it can
+        self.unsettled = False  # the last write was not read back, and may still reach the topic
         self._producer: AsyncProducer | None = None
         self._position = 0
+        self._overruled_before: dict[records.Key, records.Value | None] = {}  # in the last reading of the whole topic
         self._progress = asyncio.Event()
 
     async def follow(self) -> None:
@@ -78,15 +80,20 @@ class SchemaLog:
             [end] = (await consumer.end_offsets([(TOPIC, 0)], timeout=PATIENCE_S)).values()
             while await consumer.position(TOPIC, 0) < end:
                 await self._poll(consumer)
-            self.obstacle = ""
+            before, self._overruled_before = self._overruled_before, dict(self.subjects.overruled)
+            if self.subjects.overruled not in ({}, before):
+                return  # read again: a record also looks late if a compaction has just removed the tombstone before it
+            self.obstacle = unreadable = ""
             self.loaded.set()
             while True:
                 try:
                     await self._poll(consumer)
+                    if self.obstacle == unreadable:
+                        self.obstacle = ""
                 except (UnknownTopic, OffsetOutOfRange, _Unusable):
                     raise
                 except BarnabasError as error:  # schemas are still served while the brokers are away
-                    self.obstacle = str(error)
+                    self.obstacle = unreadable = str(error)
                     await asyncio.sleep(RETRY_S)
         finally:
             try:
@@ -108,6 +115,7 @@ class SchemaLog:
         """Write records, and return when they were read back. Raises RegistryError."""
         subjects, producer = self.subjects, self._producer
         assert producer is not None, "the topic was loaded"
+        self.unsettled = True
         try:
             pairs = [records.encode(*change) for change in changes]
             written = await asyncio.gather(*await producer.send_many(TOPIC, pairs))
@@ -121,3 +129,4 @@ class SchemaLog:
             await self._progress.wait()
         if not self.loaded.is_set() or self.subjects is not subjects:
             raise RegistryError(Code.UNAVAILABLE, f"The registry reads the topic {TOPIC} again: try again.")
+        self.unsettled = False

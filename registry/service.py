@@ -76,10 +76,12 @@ class RegistryService:
         return Response(200, answer if isinstance(answer, bytes) else msgspec.json.encode(answer), CONTENT_TYPE)
 
     async def _answer(self, request: Request) -> object:
-        """After a timeout a record may still be written. It then counts like the late write of a killed registry."""
+        """After a timeout a record may still be written. The next change waits until that is certain."""
         try:
             async with asyncio.timeout(CHANGE_S):
                 return await self._api.answer(request.method, Call(request.target, request.body))
         except TimeoutError:
+            if self._log.loaded.is_set() and not self._log.unsettled:
+                raise RegistryError(Code.TIMEOUT, "The call timed out while schemas were parsed or compared.") from None
             why = self.obstacle or f"does {TOPIC} have a leader and enough replicas in sync?"
             raise RegistryError(Code.TIMEOUT, f"The call timed out, and a change may still be stored: {why}") from None

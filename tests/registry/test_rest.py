@@ -88,8 +88,8 @@ def test_a_schema_or_a_body_that_is_too_large_is_refused(rest, subject):
 
 
 def test_a_subject_may_have_a_slash_and_any_letters(rest, subject):
-    rest.register(f"{subject}%2Fz%C3%B6e.proto", '"int"')
-    assert rest("GET", f"/subjects?subjectPrefix={subject}") == [f"{subject}/zöe.proto"]
+    rest.register(f"{subject}%2Fz%C3%B6e%C2%A0.proto", '"int"')
+    assert rest("GET", f"/subjects?subjectPrefix={subject}") == [f"{subject}/zöe\xa0.proto"]
 
 
 V1, V2 = record("R", "a"), record("R", "a=", "b=")

@@ -109,9 +109,10 @@ def test_each_needed_schema_is_listed_once_and_after_those_that_it_needs():
     assert names == [*(f"n{number}" for number in range(MAX_REFERENCES - 1)), "last"]
     with pytest.raises(RegistryError, match="more than 1000 other schemas"):
         sources_of(*chain(MAX_REFERENCES + 1))
-    assert len(sources_of(*chain(8, "x" * (MAX_REFERENCED_TEXT // 8)))) == 8
+    text = "x" * (MAX_REFERENCED_TEXT // 8 - 3)  # the names count too
+    assert len(sources_of(*chain(8, text))) == 8
     with pytest.raises(RegistryError, match="characters"):
-        sources_of(*chain(9, "x" * (MAX_REFERENCED_TEXT // 8)))
+        sources_of(*chain(8, text + "x"))
 
 
 def test_of_two_versions_with_one_name_the_one_that_the_schema_names_comes_last():
