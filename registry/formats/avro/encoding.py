@@ -26,20 +26,20 @@ _SHAPES = {"null": type(None), "boolean": bool, "string": str, "array": list, "m
 
 def encode(root: Type, document: bytes) -> bytes:
     value = load(document, InvalidValue, "the value", Decimal)
-    return _encoded(root, value, Budget(4 * len(document)), is_default=False)
-
-
-def check_default(expected: Type, value: Json, budget: Budget) -> None:
-    _encoded(expected, value, budget, is_default=True)
-
-
-def _encoded(root: Type, value: Json, budget: Budget, *, is_default: bool) -> bytes:
-    writer = _Writer(budget)
+    writer = _Writer(Budget(4 * len(document)))
     try:
-        writer.write(root, value, "", 0, is_default)
+        writer.write(root, value, "", 0, is_default=False)
     except (TooComplex, RecursionError):
         raise InvalidValue(TOO_LARGE) from None
     return bytes(writer.out)
+
+
+def fits_as_default(expected: Type, value: Json, budget: Budget) -> bool:
+    try:
+        _Writer(budget).write(expected, value, "", 0, is_default=True)
+    except InvalidValue:
+        return False
+    return True
 
 
 def branches(union: Type, value: Json, budget: Budget, *, is_default: bool = False) -> Iterator[tuple[int, Json]]:
@@ -99,6 +99,8 @@ class _Writer:
         elif kind == "string":
             self._sized(value.encode())
         elif kind != "null":
+            if is_default and not isinstance(value, str):  # other readers know only bytes as a decimal's default
+                raise _mismatch(expected, value, path)
             data = value.encode("latin-1") if isinstance(value, str) else self._decimal(expected, value, path)
             if kind == "bytes":
                 self._long(len(data))
@@ -122,7 +124,7 @@ class _Writer:
         for name, field in record.fields.items():
             inner = value.get(name, field.default)
             if inner is NO_DEFAULT:
-                raise InvalidValue(f"{field_at(f'{path}.{name}')} is missing, and has no default")
+                raise InvalidValue(f"{field_at(f'{path}.{name}')} is missing, and has no valid default")
             self.write(field.type, inner, f"{path}.{name}", depth, is_default or name not in value)
 
     def _collection(self, expected: Type, value: Json, path: str, depth: int, is_default: bool) -> None:

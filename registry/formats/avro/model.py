@@ -15,6 +15,7 @@ class Field:
     type: Type
     default: Json  # or NO_DEFAULT
     aliases: list[str]
+    has_wrong_default: bool = False  # Confluent's registry accepts one, but no reader can use it
 
 
 @dataclass(eq=False, repr=False, slots=True)

@@ -9,14 +9,16 @@ from __future__ import annotations
 import math
 import re
 
-from ..json_text import Budget, Json, short, shown
-from ..schema import InvalidSchema, InvalidValue
-from .encoding import check_default
+from ..json_text import Budget, Json, TooComplex, short, shown
+from ..schema import InvalidSchema
+from .encoding import TOO_LARGE, fits_as_default
 from .model import NO_DEFAULT, PRIMITIVES, Field, Type
 
 MAX_NAME = 500  # with its namespace, which each type inside repeats
 
-_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+# Wider than the specification: Java allows all letters, and Debezium writes a server's name into the namespace.
+_NAME = re.compile(r"[^\W\d]\w*")
+_FULL_NAME = re.compile(rf"(?:[^.\s]+\.)*{_NAME.pattern}")
 _NAMED = ("record", "error", "enum", "fixed")
 _USUAL_ORDER = ("order", "ascending")
 _SHAPES = {str: "a string", list: "an array", int: "a whole number"}
@@ -45,9 +47,10 @@ class _Parser:
         parsed = self._type(document, "", place)
         for field, where in self._defaults:
             try:
-                check_default(field.type, field.default, self._budget)
-            except InvalidValue as error:
-                raise InvalidSchema(f"{where} has a wrong default: {error}") from None
+                if not fits_as_default(field.type, field.default, self._budget):
+                    field.default, field.has_wrong_default = NO_DEFAULT, True
+            except (TooComplex, RecursionError):
+                raise InvalidSchema(f"{where} has a wrong default: {TOO_LARGE}") from None
         return parsed
 
     def _type(self, given: Json, namespace: str, place: str) -> tuple[Type, Json]:
@@ -128,7 +131,7 @@ class _Parser:
             raise InvalidSchema(f"{place} has the field `{name}` twice")
         namespace, _, simple = record.name.rpartition(".")
         place = f"the field `{short(f'{simple}.{name}')}`"
-        if given.get("order", "ignore") not in ("ascending", "descending", "ignore"):
+        if str(given.get("order", "ignore")).lower() not in ("ascending", "descending", "ignore"):
             raise InvalidSchema(f"{place} has an `order` that is not ascending, descending or ignore")
         parsed, normal = self._type(_attribute(given, "type", object, place), namespace, place)
         field = record.fields[name] = Field(parsed, given.get("default", NO_DEFAULT), _aliases(given, place))
@@ -183,7 +186,7 @@ def _aliases(given: dict[str, Json], place: str) -> list[str]:
 def _check_name(name: object, place: str, *, dotted: bool = False) -> None:
     if isinstance(name, str) and len(name) > MAX_NAME:
         raise InvalidSchema(f"{place} has a name of more than {MAX_NAME} characters")
-    if not isinstance(name, str) or not all(map(_NAME.fullmatch, name.split(".") if dotted else [name])):
+    if not isinstance(name, str) or not (_FULL_NAME if dotted else _NAME).fullmatch(name):
         raise InvalidSchema(f"{place} has the name {shown(name)}, expected letters, digits and _, and no digit first")
 
 

@@ -104,8 +104,9 @@ class _Resolution:
             if written is not None:
                 self._waiting.append((field.type, written.type, place))
             elif field.default is NO_DEFAULT:
+                lack = "a default that does not fit its type" if field.has_wrong_default else "no default"
                 yield problem(
-                    place, "READER_FIELD_MISSING_DEFAULT_VALUE", "the writer lacks it, and the reader has no default"
+                    place, "READER_FIELD_MISSING_DEFAULT_VALUE", f"the writer lacks it, and the reader has {lack}"
                 )
 
 

@@ -29,15 +29,13 @@ PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}
     ("schema", "words"),
     [
         (record("Nothing"), "`R.a` has the type `Nothing`"),
-        (record(default="x"), '`R.a` has a wrong default: the value is "x", expected int'),
-        (record(default=1 << 31), "wrong default"),
-        (record(["int", "null"], default={"int": 1}), "wrong default"),
-        (record(record(name="S"), default={}), "the field `a` is missing"),
         (record("R", default={}), "wrong default"),
         (record(["int", "int"]), "`R.a` has a union with `int` twice"),
         (record([["int"]]), "union directly inside"),
         (record(record()), "defines `R` a second time"),
         (record(name="a-b"), 'the name "a-b"'),
+        (record(name="n..R"), 'the name "n..R"'),
+        (record(name="n.1R"), 'the name "n.1R"'),
         (record(name="n.int"), "primitive"),
         (record(aliases="b"), "as `aliases`"),
         (record(order="up"), "`order`"),
@@ -51,6 +49,32 @@ PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}
 def test_an_invalid_schema_is_refused_with_its_place(schema, words):
     with pytest.raises(InvalidSchema, match=words):
         parsed("AVRO", schema)
+
+
+@pytest.mark.parametrize(
+    "schema",
+    [
+        record("string", default=None),
+        record(default=1 << 31),
+        record(["int", "null"], default={"int": 1}),
+        record(record(name="S"), default={}),
+        record(record(name="S", default="x"), default={}),
+        record(PRICE, default=0),
+    ],
+)
+def test_a_wrong_default_is_kept_but_never_used(schema):
+    reader = parsed("AVRO", schema)
+    assert (json.loads(reader.text), reader.problems_reading(parsed("AVRO", schema))) == (schema, [])
+    [problem] = reader.problems_reading(parsed("AVRO", schema | {"fields": []}))
+    assert "`R.a`: the writer lacks it, and the reader has a default that does not fit" in problem
+    with pytest.raises(InvalidValue, match="`a` is missing"):
+        reader.encode(b"{}")
+
+
+@pytest.mark.parametrize("name", ["my-db.2024.orders.Envelope", "Größe"])
+def test_names_that_javas_library_writes(name):
+    schema = parsed("AVRO", record(["null", name], name, order="DESCENDING"))
+    assert parse("AVRO", schema.normalized).decode(b"\2\0") == b'{"a":{"a":null}}'
 
 
 def test_references():
