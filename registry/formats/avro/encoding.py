@@ -7,6 +7,7 @@ with a default may be missing, and a decimal may be a number.
 from __future__ import annotations
 
 import math
+import re
 import struct
 from collections.abc import Iterator
 from decimal import Decimal
@@ -20,6 +21,7 @@ FLOATS = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
 DECIMAL_DIGITS = 1_000  # a longer decimal is treated as bytes, since conversion takes quadratic time
 TOO_LARGE = f"the value is nested more than {MAX_NESTING} deep, or takes over {MAX_STEPS} steps more than its size"
 
+_NUMERAL = re.compile(r"-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 _NOT_FINITE = ("NaN", "Infinity", "-Infinity")
 _SHAPES = {"null": type(None), "boolean": bool, "string": str, "array": list, "map": dict, "record": dict}
 
@@ -50,8 +52,16 @@ def branches(union: Type, value: Json, budget: Budget, *, is_default: bool = Fal
             yield union.positions[label], inner
     for position, branch in enumerate(union.parts):
         budget.spend()
-        if _has_shape(branch, value):
+        if _has_shape(branch, value) and (is_default or not _has_more_exact(union, branch, value)):
             yield position, value
+
+
+def _has_more_exact(union: Type, branch: Type, value: Json) -> bool:
+    """Whether this branch may round a number that another one keeps."""
+    if branch.kind not in FLOATS:
+        return False
+    others = (kind for kind in ("int", "long", "double") if kind != branch.kind and kind in union.positions)
+    return any(_has_shape(union.parts[union.positions[kind]], value) for kind in others)
 
 
 def _has_shape(expected: Type, value: Json) -> bool:
@@ -101,6 +111,8 @@ class _Writer:
         elif kind != "null":
             if is_default and not isinstance(value, str):  # other readers know only bytes as a decimal's default
                 raise _mismatch(expected, value, path)
+            if expected.decimal and not is_default and isinstance(value, str) and _NUMERAL.fullmatch(value):
+                raise InvalidValue(f"{field_at(path)} is {shown(value)}, expected a decimal without quotes")
             data = value.encode("latin-1") if isinstance(value, str) else self._decimal(expected, value, path)
             if kind == "bytes":
                 self._long(len(data))
