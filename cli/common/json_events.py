@@ -68,7 +68,7 @@ def encode(record: ConsumerRecord, schema_ids: Mapping[str, int] | None = None) 
 
 def decode(line: bytes, documents: Container[str] = ()) -> ParsedRecord:
     """Parse a line. Raises NoEvent with a sentence whose subject, the line, the caller adds. If `documents` has "key"
-    or "value", that part stays JSON text even if it is a string.
+    or "value", that part stays JSON text even if it is a string, or a null with a schema id.
     """
     if line.lstrip().startswith(b"["):
         raise NoEvent("begins a JSON array, expected one JSON object on each line: `jq -c '.[]'` converts it")
@@ -123,7 +123,9 @@ def _bytes(found: dict[str, object], name: str, documents: Container[str]) -> by
             raise NoEvent(f"has both `{name}` and `{name}_base64`")
         return _unpacked(packed, f"{name}_base64")
     value = found.get(name)
-    return msgspec.json.encode(value) if name in documents and value is not None else _as_bytes(value)
+    if name in documents and (value is not None or found.get(f"{name}_schema_id") is not None):
+        return msgspec.json.encode(value)
+    return _as_bytes(value)
 
 
 def _as_bytes(value: object) -> bytes | None:

@@ -136,6 +136,14 @@ def test_records_that_are_not_framed_are_shown_as_they_are(run, topic, registry_
 
 
 @pytest.mark.long
+def test_a_copied_null_does_not_become_a_tombstone(run, topic, rest):
+    rest.register(topic, '["null", "int"]')
+    run("produce", topic, "--schema", topic, "--null", "gone", given="null\ngone\n")
+    run("produce", topic, "--schema", topic, "--json", given=run("consume", topic, *ALL, "--decode", "--json")[1])
+    assert run("consume", topic, *ALL, "--decode")[1] == "null\n\n" * 2
+
+
+@pytest.mark.long
 def test_a_group_does_not_skip_records_when_the_registry_fails(run, topic, rest, monkeypatch):
     rest.register(topic, '"int"')
     run("produce", topic, given="plain")
