@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -98,7 +99,7 @@ def _add_schema(parser: Parser) -> None:
         "--type",
         type=str.lower,
         choices=tuple(_TYPES.values()),
-        help="default: json for *.json, protobuf for *.proto, otherwise avro",
+        help="default: json for *.json unless it defines an Avro type, protobuf for *.proto, otherwise avro",
     )
     parser.add_argument(
         "--reference",
@@ -179,8 +180,20 @@ def _candidate(arguments: argparse.Namespace) -> dict[str, object]:
         text = user_text.read_user_file("/dev/stdin" if arguments.file == "-" else arguments.file)
     except user_text.NotText as error:
         raise BarnabasError(f"{arguments.file}: {error}") from None
-    kind = arguments.type or _TYPES.get(Path(arguments.file).suffix.lower(), "avro")
+    kind = arguments.type or _format_of(Path(arguments.file), text)
     return {"schema": text, "schemaType": kind.upper(), "references": arguments.reference}
+
+
+def _format_of(file: Path, text: str) -> str:
+    from ..registry.formats.json_text import load
+
+    kind = _TYPES.get(file.suffix.lower(), "avro")
+    if kind == "json":
+        with suppress(ValueError):  # the registry says what is wrong
+            document = load(text, ValueError, "the schema")
+            if isinstance(document, dict) and document.get("type") in ("record", "enum", "fixed"):
+                return "avro"
+    return kind
 
 
 def run_register(arguments: argparse.Namespace) -> int:

@@ -122,6 +122,11 @@ def test_confluents_serializers_and_the_commands_read_each_other(run, topic, reg
     assert run("consume", topic, *ALL, "--decode")[1] == '{"a":1}\n{"a":2}\n'
 
 
+def test_an_avro_record_in_a_json_file(run, subject):
+    out = run("schema", "register", subject, "s.json", "--json", json=record("R", "a"))[1]
+    assert json.loads(out)["type"] == "AVRO"
+
+
 def test_records_that_are_not_framed_are_shown_as_they_are(run, topic, registry_cluster, rest):
     header = b"\0" + rest.register(topic, '"string"').to_bytes(4)
     with Producer(registry_cluster.bootstrap) as producer:
