@@ -48,6 +48,7 @@ class _Inclusion:
         self._same = Sameness(self._budget).same
         self._failed: dict[tuple[Node, _Case], tuple[str, list[_Problem]]] = {}  # with the path that led there first
         self._assumed: dict[tuple[Node, _Case], None] = {}  # shown or being shown, in that order
+        self._marked: dict[Node, frozenset[tuple[str, str]]] = {}
 
     def problems(self, reader: Node, writers: Iterable[Node], path: str) -> list[_Problem]:
         """A recursive schema leads back to the same question, whose answer is then assumed to be yes. If it turns out
@@ -160,14 +161,30 @@ class _Inclusion:
         """Return nothing if a branch accepts the case, and otherwise the problems of the most similar branch."""
         self._budget.spend(len(branches) // 4)
         places = {node.place for node in case}
+        marks = frozenset().union(*map(self._marks, case))
+        self._budget.spend(len(marks) * (1 + len(branches) // 16) // 4)
+
+        def distance(branch: Node) -> tuple[int, bool]:
+            return -len(marks & self._marks(_referred(branch))), _referred(branch).place not in places
+
         failures = []
-        for branch in sorted(branches, key=lambda branch: _referred(branch).place not in places):
+        for branch in sorted(branches, key=distance):
             if kind in _kinds(self._with_all_of([branch])):
                 failures.append(self.problems(branch, case, path))
                 if not failures[-1]:
                     break
         none = [_Problem(path, "SUM_TYPE_NARROWED", f"none of the reader's alternatives accepts the writer's {kind}")]
         return min(failures, key=len, default=none)
+
+    def _marks(self, node: Node) -> frozenset[tuple[str, str]]:
+        """Return what tells an object from its alternatives: the names of its properties, and their constants."""
+        if node not in self._marked:
+            properties = node.get("properties", {})
+            self._budget.spend(len(properties))
+            self._marked[node] = frozenset(
+                (name, next(iter(inner.get("enum", ())), "")) for name, inner in properties.items()
+            )
+        return self._marked[node]
 
     def _array(self, reader: Node, case: _Case, path: str) -> Iterator[_Problem]:
         reader = self._evaluated(reader, "unevaluatedItems")

@@ -118,6 +118,15 @@ def test_a_shared_definition_is_compared_once():
 
 
 @pytest.mark.long
+def test_an_alternative_finds_its_counterpart_at_another_position():
+    fields = {f"f{number}": {"type": "string"} for number in range(15)}
+    events = [{"type": "object", "properties": fields | {"kind": {"const": number}}} for number in range(200)]
+    old, new = parsed("JSON", {"oneOf": events[1:]}), parsed("JSON", {"oneOf": events})
+    assert new.problems_reading(old) == []
+    assert old.problems_reading(new)[0].startswith("the field `kind`")
+
+
+@pytest.mark.long
 @at_limit("json_text.MAX_STEPS", memory_mib=64)
 def test_explosive_work_ends():
     choices = [{"anyOf": [{"required": [f"a{number}"]}, {"required": [f"b{number}"]}]} for number in range(40)]
