@@ -1,7 +1,8 @@
 """Avro, by its specification 1.12.
 
-The libraries `avro` and `fastavro` serve as references in the tests. They cannot do this job: each accepts schemas that
-the specification forbids, their errors name no field, and they put no bound on the work for a record.
+The libraries `avro` and `fastavro` serve as references in the tests. They are not enough for this job: each accepts
+invalid names, `avro` tells a changed field only by its position and accepts a changed decimal, and neither bounds the
+work for a record.
 """
 
 from __future__ import annotations
