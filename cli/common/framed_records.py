@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from codecs import BOM_UTF8
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -62,7 +63,7 @@ class Framer:
         parts = {"key": given.key, "value": given.value}
         for name, encode in self.encoders.items():
             try:
-                parts[name] = None if (document := parts[name]) is None else encode(document)
+                parts[name] = None if (document := parts[name]) is None else encode(document.removeprefix(BOM_UTF8))
             except InvalidValue as error:
                 raise json_events.NoEvent(f"the {name} of line {number} does not fit its schema: {error}") from None
         return given._replace(key=parts["key"], value=parts["value"])

@@ -127,6 +127,13 @@ def test_an_avro_record_in_a_json_file(run, subject):
     assert json.loads(out)["type"] == "AVRO"
 
 
+@pytest.mark.long
+def test_a_whole_file_from_windows_is_one_value(run, topic, rest):
+    rest.register(topic, record("R", "a"))
+    assert run("produce", topic, "--schema", topic, "--whole", given='\ufeff{\r\n  "a": 1\r\n}\r\n')[0] == 0
+    assert run("consume", topic, *ALL, "--decode")[1] == '{"a":1}\n'
+
+
 def test_records_that_are_not_framed_are_shown_as_they_are(run, topic, registry_cluster, rest):
     header = b"\0" + rest.register(topic, '"string"').to_bytes(4)
     with Producer(registry_cluster.bootstrap) as producer:
