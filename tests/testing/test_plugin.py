@@ -207,7 +207,7 @@ def test_a_suite_without_the_fixtures_imports_only_the_plugin(tmp_path):
                 heavy += ("asyncio",)
             assert {m for m in sys.modules if m.startswith(heavy)} == {"barnabas.testing", "barnabas.testing.plugin"}
     """
-    assert "1 passed in" in run(tmp_path, tests, "-pno:anyio")  # that plugin imports asyncio
+    assert "1 passed in" in run(tmp_path, tests)
 
 
 @pytest.mark.skipif(not PLUGIN_INSTALLED, reason="this installation has no entry point for pytest: install it again")
