@@ -22,6 +22,7 @@ from ...storage.log.log import Log, encode_metadata
 from ...storage.log.recovery import METADATA, Recovered, RecoverLog
 from ...storage.log.settings import LogSettings
 from ..kernel import Context, JobDone
+from ..metadata.snapshot import path_of
 from .recovery_point import RecoveryPoint
 from .state import MUST_NOT_VOTE, PATH, LostQuorumState
 
@@ -97,7 +98,9 @@ class QuorumLog:
         self.log = Log.open(ctx.disk, DIRECTORY, METADATA_TOPIC_ID, self._settings, recovered)
         self.base = LogBase(self.log.start, self._snapshots.get(self.log.start, -1))
         if self._newest.end > self.log.end:  # the process ended while it was loading this snapshot
-            self.load(self._newest, ctx.disk)
+            path = path_of(*self._newest)  # and perhaps before the snapshot was durable
+            written = ctx.disk.replace(path, ctx.disk.read(path, 0, ctx.disk.size(path) or 0))
+            self.load(self._newest, ctx.disk, written)
 
     @staticmethod
     def _remove_damaged_topic_id(disk: Disk) -> None:
@@ -124,11 +127,13 @@ class QuorumLog:
             self.log.roll()  # so that the next trim can delete whole segments
             self.log.delete_segments_before(base.end)
 
-    def load(self, base: LogBase, disk: Disk) -> None:
-        """Replace the log by a durable snapshot from the leader, which must end beyond the end of this log."""
+    def load(self, base: LogBase, disk: Disk, written: Generation | None = None) -> None:
+        """Replace the log by a snapshot from the leader, which must end beyond the end of this log. The snapshot is
+        durable, or will be with the generation `written`.
+        """
         assert self.log is not None
         assert base.end > self.log.end, f"a snapshot of {base.end} for a log that ends at {self.log.end}"
-        after = self.recovery_point.lower_to(0, disk)
+        after = self.recovery_point.lower_to(0, disk) or written  # the later of the two
         self._loading = (after or Generation(0), base)
         if after is None:
             self._empty()

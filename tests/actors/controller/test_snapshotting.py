@@ -20,6 +20,7 @@ from barnabas.actors.metadata.snapshot import bases, path_of
 from barnabas.actors.quorum.log import LogBase
 from barnabas.actors.quorum.voters import Voter, VoterSet
 from barnabas.simulation.machines import SNAPSHOT_RECORDS
+from barnabas.simulation.state_views import DurableReader
 from barnabas.storage.disk.interface import flush_now
 from barnabas.storage.disk.memory import MemoryDisk
 from support.recording import OneVoter, Recording
@@ -135,6 +136,23 @@ def test_a_loss_of_power_while_a_snapshot_is_loaded_costs_nothing(wait_ms: int) 
     cluster.world.power_loss(victim)
     cluster.run(100)
     cluster.world.start(victim)
+    cluster.until(cluster.agreed, 10_000)
+
+
+def test_a_snapshot_that_a_killed_process_had_not_flushed_is_durable_before_it_replaces_the_log() -> None:
+    """Found by seed 138130543854989. A power failure could have left an empty log without its snapshot."""
+    cluster = Busy().begin()
+    victim = next(name for name in ("b1", "b2", "b3") if name not in (cluster.active(), cluster.leader()))
+    cluster.world.crash(victim)
+    cluster.alter(2 * SNAPSHOT_RECORDS)
+    disk, image = cluster.disk(victim), cluster.controller(cluster.active()).image
+    while image.end not in bases(disk):  # a crash may also lose the new file
+        disk.replace(path_of(image.end, image.controller_epoch), image.to_snapshot())
+        disk.crash()
+    end = image.end
+    cluster.world.start(victim)
+    cluster.until(lambda: (log := cluster.controller(victim).raft.log) is not None and log.start == end)
+    assert end in bases(DurableReader(disk))
     cluster.until(cluster.agreed, 10_000)
 
 
