@@ -5,7 +5,9 @@ here, or is listed as reading only files that Barnabas or the system wrote.
 """
 
 import ast
+import json
 import re
+from argparse import Namespace
 from itertools import chain, pairwise
 from pathlib import Path
 from random import Random
@@ -16,6 +18,7 @@ from barnabas import Cluster
 from barnabas.cli.chaos import scenario
 from barnabas.cli.common.arguments import PATHS
 from barnabas.cli.common.partition_arguments import targets_in
+from barnabas.cli.schemas import _candidate
 from barnabas.client.user_text import NotText, expand_home, read_properties, read_user_lines
 from barnabas.cluster.config import loading
 from barnabas.simulation import history
@@ -33,6 +36,10 @@ SAMPLES = {
         targets_in,
         f'{{"partitions": [\n{{"topic": "{WORD}", "partition": 0, "replicas": [1]}}]}}\n',
     ),
+    "cli/schemas.py": (
+        lambda path: json.loads(_candidate(Namespace(file=str(path), type="avro", reference=[]))["schema"]),
+        f'{{"type": "int",\n"doc": "{WORD}"}}\n',
+    ),
     "cluster/config/loading.py": (loading.load, f'[[node]]\nid = 1\nrack = "{WORD}"\n'),
     "client/user_text.py": (read_properties, f"# a comment\nname={WORD}\n"),
     "testing/container.py": (lambda path: KafkaContainer().with_env_file(path).env, f'NAME="{WORD}"\nOTHER=1\n'),
@@ -48,7 +55,7 @@ OWN_FILES = (
     *("cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
     *("cluster/launch/container_data", "cluster/launch/start_topics", "testing/container", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
-    *("transport/kafka/faults/", "transport/node_loop"),
+    *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),
     "simulation/scenarios/",
 )
 
