@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...storage.disk.interface import DiskFull
-from ...storage.log.log import CorruptLog
 from ...storage.log.producer_state import ProducerStates
 from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
@@ -137,10 +136,7 @@ class Fetchers:
         elif part.diverging is None:
             fetcher.dropped(part.partition, ctx, rest=True)
         else:
-            try:
-                following.diverged(*part.diverging)
-            except CorruptLog as error:
-                self._tell_bad(part.partition, fetcher.leader, str(error), ctx)
+            following.diverged(*part.diverging)
             self._tell_truncation(replica, following, ctx)
             fetcher.dropped(part.partition, ctx, rest=False)
 
