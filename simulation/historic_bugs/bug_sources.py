@@ -247,10 +247,9 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "hw-before-truncation": (
         Change(
             "actors.replication.fetchers",
-            "            try:\n                following.diverged(",
+            "            following.diverged(",
             "            following.hw = max(following.hw, min(part.hw, following.log.end))\n"
-            "            try:\n"
-            "                following.diverged(",
+            "            following.diverged(",
         ),
     ),
     "hw-ignores-proposal": (
