@@ -20,7 +20,7 @@ VERBS = {"k": "kill", "s": "stop", "c": "continue", "r": "restart"}
 
 
 class ViewState(msgspec.Struct, frozen=True):
-    """What the user looks at, and how."""
+    """The view and the options that the user has chosen."""
 
     view: str = "partitions"
     filter: str = ""

@@ -95,7 +95,7 @@ class PartitionView:
 
     @property
     def leading(self) -> ReplicaMeasure | None:
-        """What the leader reports, or None if it has not answered yet."""
+        """The leader's figures, or None if it has not answered yet."""
         return self.copies.get(self.leader)
 
     @property

@@ -1,4 +1,4 @@
-"""What the scripts share: the options that find a broker, and the first requests to it."""
+"""The shared parts of the scripts: the options that find a broker, and the first requests to it."""
 
 import argparse
 import sys

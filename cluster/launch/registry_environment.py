@@ -43,7 +43,7 @@ _FIXED = {  # the only value that the registry has, and what to say about anothe
 
 
 class RegistrySettings(NamedTuple):
-    """What an environment says about a schema registry."""
+    """The settings of a schema registry in an environment."""
 
     http: Endpoint | None  # None: it asks for no registry
     harmless: list[str]  # variables without an effect

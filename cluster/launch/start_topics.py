@@ -22,7 +22,7 @@ RETRY_SECONDS = 1.0
 
 
 class Created(NamedTuple):
-    """What a start has done about the listed topics."""
+    """The outcome of a start for the listed topics."""
 
     names: list[str]  # of the new topics
     differences: list[str]  # a sentence for each topic that exists with other numbers than the listed ones

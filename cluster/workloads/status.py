@@ -1,4 +1,4 @@
-"""What a producer or consumer of the cluster file has done since its start, in `DATA/run/node-N.workload`."""
+"""The counts of a producer or consumer of the cluster file since its start, in `DATA/run/node-N.workload`."""
 
 from contextlib import suppress
 from pathlib import Path

@@ -33,7 +33,7 @@ class Type:
 
     @property
     def label(self) -> str:
-        """What tells this type from the other branches of a union."""
+        """The name that tells this type from the other branches of a union."""
         return self.name or self.kind
 
     def __str__(self) -> str:
