@@ -2,7 +2,8 @@
 
     P7   At the end of a run, every in-sync replica has all acknowledged records.
     P8   An acknowledged write (acks=all) is below the high watermark, and enough replicas are in sync. With durability
-         "fsync", all of them have flushed it.
+         "fsync", all of them have flushed it. If the ISR shrinks within the input that acknowledges, the ISR at the
+         start of this input counts: the leader may complete a write first, and then learn of the change.
     P11  The end offset that clients get never decreases from one leader epoch to the next.
     P20  Consumers only get committed records.
     P21  A committed record never changes, so every read of an offset returns the same record.
@@ -14,6 +15,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -63,6 +65,9 @@ class ClientsChecker(Checker):
         self._reported_ends: dict[Partition, list[tuple[int, int]]] = {}
         self._sequences: dict[tuple[Partition, tuple[int, int]], int] = {}  # the next sequence number of each producer
         self._counted: dict[Partition, int] = {}  # the number of committed batches whose sequence numbers were checked
+        # by broker and partition: the leader's state, and its ISR at the end of its last input
+        self._last_isr: dict[tuple[str, Partition], tuple[LeadingView, Sequence[int]]] = {}
+        self._isr_before: dict[Partition, Sequence[int]] = {}  # at the start of the present input, if it has changed
 
     # --- Requests ---
 
@@ -126,16 +131,19 @@ class ClientsChecker(Checker):
             self.violated("P8", f"{what}, which it does not lead")
         if end > replica.hw:
             self.violated("P8", f"{what} above its high watermark {replica.hw}")
-        if len(leading.isr) < leading.min_insync:
+        isr: Sequence[int] = leading.isr
+        if len(isr) < leading.min_insync:
+            isr = self._isr_before.get(done.partition, isr)
+        if len(isr) < leading.min_insync:
             self.violated("P8", f"{what} while only {leading.isr} are in sync")
         if not copy.blind:
-            self._everywhere(copy, leading, AckedBatch(done.base_offset, end, crc), what)
+            self._everywhere(copy, isr, AckedBatch(done.base_offset, end, crc), what)
         acked = self.acked.setdefault(done.partition, {})
         if done.base_offset not in acked:
             self.acknowledged += 1
         acked[done.base_offset] = AckedBatch(done.base_offset, end, crc)
 
-    def _everywhere(self, copy: ReplicaLog, leading: LeadingView, acked: AckedBatch, what: str) -> None:
+    def _everywhere(self, copy: ReplicaLog, isr: Sequence[int], acked: AckedBatch, what: str) -> None:
         """Check that the leader and all in-sync replicas have an acknowledged batch.
 
         Retention deletes old records from each log separately, so a later leader may still have a batch that an earlier
@@ -149,7 +157,7 @@ class ClientsChecker(Checker):
             return  # the batch was deleted in the meantime
         if line is None or (line.base, line.end, line.crc) != acked:
             self.violated("P8", f"{what}, where its log has {line}")
-        for member in leading.isr:
+        for member in isr:
             other = self.copies.member(member, copy.partition)
             if other is None or other.host in self.oracle.lossy:
                 continue
@@ -157,7 +165,7 @@ class ClientsChecker(Checker):
             expired = acked.base < other.mirror.begin and ends.get(line.end) == line.chain
             if has < acked.end or not (expired or other.mirror.chain_below(line.end) == line.chain):
                 how = "durable" if self.fsync else "written"
-                self.violated("P8", f"{what}, but {other.host} of {leading.isr} has only {has} {how}")
+                self.violated("P8", f"{what}, but {other.host} of {isr} has only {has} {how}")
 
     def _served(self, host: Host, part: ConsumedPartition) -> None:
         replica = replicas_of(host).get(part.partition)
@@ -202,10 +210,16 @@ class ClientsChecker(Checker):
             reported[:] = [(epoch, value) for epoch, value in reported if epoch != leading.epoch]
             reported.append((leading.epoch, end))
 
-    # --- Sequence numbers ---
+    # --- After each input ---
 
     def handled(self, world: World, host: Host) -> None:
+        self._isr_before.clear()
         for copy in self.copies.changed:
+            if copy.leading is not None:
+                role, isr = self._last_isr.get((host.name, copy.partition), (None, ()))
+                if role is copy.leading:
+                    self._isr_before[copy.partition] = isr
+                self._last_isr[host.name, copy.partition] = (copy.leading, copy.leading.isr)
             if copy.leading is not None and copy.moved[1] > copy.moved[0]:
                 self._sequence(copy)
 
