@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from barnabas.actors.clients.commands import AssignTopics, ChunksConsumed, Start
@@ -16,6 +16,7 @@ from support.worlds.client_world import ClientWorld
 
 
 @settings(max_examples=40)
+@example(seed=12705, loss=0.4, double=0.0, slow=300, budget=200)
 @given(
     seed=st.integers(0, 1 << 30),
     loss=st.sampled_from([0.0, 0.1, 0.4]),
@@ -31,7 +32,13 @@ def test_every_record_comes_once_and_in_order(seed: int, loss: float, double: fl
     consumer = ConsumerActor(
         ["b1", "b2", "b3"],
         shelf,
-        ConsumerSettings(prefetch_bytes=budget, max_wait_ms=100, fetch_max_bytes=300, request_timeout_ms=200),
+        ConsumerSettings(
+            prefetch_bytes=budget,
+            max_wait_ms=100,
+            fetch_max_bytes=300,
+            request_timeout_ms=200,
+            topic_timeout_ms=3_600_000,  # the worst of these networks may let no answer through for the usual 10 s
+        ),
     )
     world.start(consumer)
     world.tell(AssignTopics(["t"], Start(EARLIEST)))
