@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections import deque
 from heapq import heappop, heappush
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -44,6 +44,9 @@ from .kernel import (
 from .lateness import Lateness
 from .levels import HIGHEST_LEVEL, Levels
 from .messages.envelope import VERSION, Envelope, PeerBack, PeerGone, Reborn, RouteGone
+
+if TYPE_CHECKING:  # only secure clusters load it
+    from .gate.gate import Caller, NativeGate
 
 LOCAL = Address("local")
 """The sender of messages from the process itself to one of its actors."""
@@ -166,6 +169,7 @@ class Node:
         self.wall = Millis(0)
         self.lateness = Lateness()
         self.levels = Levels(endpoint, highest_level)
+        self.gate: NativeGate | None = None  # None: the cluster is not secure, and trusts every peer
         self.dropped = 0  # the number of messages for another incarnation or an unknown actor
         # Actors that have handled an input since an observer last cleared this set; the state of all others is
         # unchanged.
@@ -195,8 +199,11 @@ class Node:
             actor.on_start(self._contexts[name])
         self._drain()
 
-    def deliver(self, envelope: Envelope, origin: str, now: Millis, wall: Millis) -> None:
-        """Deliver a message from `origin`: a route (`@...`) for requests, an endpoint for answers and broadcasts."""
+    def deliver(self, envelope: Envelope, origin: str, now: Millis, wall: Millis, caller: Caller | None = None) -> None:
+        """Deliver a message from `origin`: a route (`@...`) for requests, an endpoint for answers and broadcasts.
+
+        In a secure cluster, `caller` is the peer unless that has the cluster's own key. The gate then decides.
+        """
         self.now, self.wall = now, wall
         self._incarnations[origin] = envelope.incarnation
         self.levels.peers[origin] = envelope.highest_level

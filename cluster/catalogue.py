@@ -83,6 +83,11 @@ TELLING: dict[str, dict[str, object]] = {
     "CoordinatorLeft": {"partition": "__consumer_offsets-3"},
     "CoordinatorLoaded": {"partition": "__consumer_offsets-3", "offsets": 18},
     "ConfigsAltered": {"of": "topic 'orders'", "changes": {"retention.ms": "86400000", "segment.ms": None}},
+    "AccessRefused": {"kind": "operation", "principal": "User:alice", "host": "10.0.0.7"},
+    "AclsAltered": {"added": 1, "removed": 0, "acls": ["allow User:alice to READ topic 'orders'"]},
+    "QuotaAltered": {"of": "user 'alice'", "limits": {"producer_byte_rate": 1048576.0}},
+    "UserAltered": {"user": "alice", "new": True},
+    "UserDeletedEvent": {"user": "alice"},
     "ExpiryPaused": {"pause_ms": 300_000},
     "GroupConverted": {"protocol": "consumer"},
     "WorkloadAnomalies": {"records": 2500, "duplicates": 0, "out_of_order": 0},
@@ -95,6 +100,11 @@ TELLING: dict[str, dict[str, object]] = {
 """Example values for single events, where a field name means something else than in `SAMPLES`."""
 
 CAUSES = {
+    "AccessRefused": "User:alice at 10.0.0.7 may not WRITE topic 'orders': no ACL allows it",
+    "AclsAltered": "a client asked for it",
+    "QuotaAltered": "a client asked for it",
+    "UserAltered": "a client asked for it",
+    "UserDeletedEvent": "a client asked for it",
     "BadRecords": "the CRC of the batch at offset 1187 is wrong",
     "BecameLeader": "the controller chose it",
     "BrokerFencedEvent": "broker 2's process has ended (connection refused)",

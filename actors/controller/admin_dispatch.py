@@ -19,7 +19,19 @@ from ..messages.admin import (
     Reassign,
     RemoveBroker,
 )
+from ..messages.security import (
+    AlterQuota,
+    AlterUser,
+    CreateAcls,
+    DeleteAcls,
+    DeleteUser,
+    ExplainAccess,
+    ListAcls,
+    ListQuotas,
+    ListUsers,
+)
 from ..metadata.image import MetadataImage
+from . import security
 from .admin_requests import AdminResult, decide_once
 from .configs import alter_configs, describe_configs
 from .creations import Creations, unified
@@ -60,6 +72,16 @@ def _decide(
             return remove(image, request)
         case RaiseLevel():
             return levels.on_request(request, image, ctx)
+        case AlterUser():
+            return security.alter_user(image, request)
+        case DeleteUser():
+            return security.delete_user(image, request)
+        case CreateAcls():
+            return security.create_acls(image, request)
+        case DeleteAcls():
+            return security.delete_acls(image, request)
+        case AlterQuota():
+            return security.alter_quota(image, request)
         case _:
             raise AssertionError(f"no function decides {request!r}")
 
@@ -80,5 +102,13 @@ def answer_admin_query(image: MetadataImage, query: MetadataQuery) -> Message:
             return describe_configs(image, query)
         case ListReassignments():
             return list_reassignments(image, query)
+        case ListUsers():
+            return security.list_users(image, query)
+        case ListAcls():
+            return security.list_acls(image, query)
+        case ExplainAccess():
+            return security.explain_access(image, query)
+        case ListQuotas():
+            return security.list_quotas(image, query)
         case _:
             raise AssertionError(f"no function answers {query!r}")

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from ..errors import ErrorCode
 from ..kernel import Context, Message
+from ..messages.acls import Acl
 from ..messages.admin import (
     AdminOutcome,
     AdminRequest,
@@ -48,6 +49,7 @@ class AdminResult(NamedTuple):
     topic_id: TopicId = NO_TOPIC
     outcomes: Sequence[PartitionOutcome] = ()
     tried: bool = False  # the request only validates: write nothing, and answer what would change
+    acls: Sequence[Acl] = ()
 
 
 def decide_once(
@@ -60,7 +62,7 @@ def decide_once(
 
     known = image.requests.get((request.client, request.id))
     if known is not None:
-        remembered = AdminOutcome(ErrorCode(known.error), known.reason, known.topic_id, known.outcomes)
+        remembered = AdminOutcome(ErrorCode(known.error), known.reason, known.topic_id, known.outcomes, known.acls)
         return ControllerResult([], reply=reply(remembered))
     error, reason = ErrorCode.NONE, ""
     try:
@@ -68,11 +70,11 @@ def decide_once(
     except AdminRequestRefused as refused:
         error, reason = refused.error, refused.reason
         ruling = AdminResult((), "", refused.topic_id, refused.outcomes, tried=not refused.remembered)
-    _, cause, topic_id, outcomes, tried = ruling
-    outcome = AdminOutcome(error, reason, topic_id, outcomes)
+    _, cause, topic_id, outcomes, tried, acls = ruling
+    outcome = AdminOutcome(error, reason, topic_id, outcomes, acls)
     if tried or (error.retriable and error not in FINAL):
         return ControllerResult([], reply=reply(outcome))
-    done = RequestDone(request.client, request.id, error, reason, topic_id, ctx.wall, list(outcomes))
+    done = RequestDone(request.client, request.id, error, reason, topic_id, ctx.wall, list(outcomes), list(acls))
     return ControllerResult([*ruling.records, done], cause, reply(outcome))
 
 

@@ -34,11 +34,13 @@ from ..events.controller import (
     TopicCreatedEvent,
     TopicDeletedEvent,
 )
+from ..events.security import AclsAltered, QuotaAltered, UserAltered, UserDeletedEvent
 from ..kernel import Event
 from ..messages.envelope import Partition
 from ..metadata.broker_configs import ALL_BROKERS
 from ..metadata.image import MetadataImage
 from ..metadata.records import (
+    AclsChanged,
     BrokerDraining,
     BrokerFenced,
     BrokerRegistered,
@@ -52,10 +54,13 @@ from ..metadata.records import (
     PartitionChanged,
     PartitionCreated,
     ProducerIdsTaken,
+    QuotaChanged,
     RequestDone,
     TopicConfigured,
     TopicCreated,
     TopicDeleted,
+    UserChanged,
+    UserDeleted,
 )
 from ..metadata.state import PartitionState
 from .refused_topics import refused_topic
@@ -103,6 +108,15 @@ def events_of_records(
                 of = "all brokers" if broker == ALL_BROKERS else f"b{broker}"
                 changes = _changed_configs(image.broker_configs.get(broker, {}), after)
                 events.append(ConfigsAltered(of=of, changes=changes, cause=cause))
+            case UserChanged(name=user):
+                events.append(UserAltered(user=user, new=user not in image.security.users, cause=cause))
+            case UserDeleted(name=user):
+                events.append(UserDeletedEvent(user=user, cause=cause))
+            case AclsChanged(added=added, removed=removed):
+                acls = [str(acl) for acl in (added + removed)[:20]]
+                events.append(AclsAltered(added=len(added), removed=len(removed), acls=acls, cause=cause))
+            case QuotaChanged(entity=entity, limits=limits):
+                events.append(QuotaAltered(of=str(entity), limits=limits, cause=cause))
             case _:
                 pass
     return events + _partitions_added_events(image, records, cause)

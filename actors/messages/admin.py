@@ -15,6 +15,7 @@ from typing import ClassVar, Literal, NamedTuple, Self
 
 from ..errors import ErrorCode
 from ..kernel import Incarnation, Message, Sender
+from .acls import Acl
 from .envelope import Part, Partition, TopicId
 
 MAX_PER_REQUEST = 10_000
@@ -37,6 +38,7 @@ class AdminOutcome(NamedTuple):
     reason: str = ""
     topic_id: TopicId = TopicId("")
     partitions: Sequence[PartitionOutcome] = ()
+    acls: Sequence[Acl] = ()
 
 
 class AdminDone(Message, frozen=True):
@@ -79,7 +81,26 @@ class PartitionsDone(Message, frozen=True):
         return cls(request_id, outcome.error, outcome.reason, list(outcome.partitions), leader, offset)
 
 
-AdminAnswer = AdminDone | PartitionsDone
+class AclsDeleted(Message, frozen=True):
+    """The answer to `DeleteAcls`, with the ACLs that the controller has deleted."""
+
+    sent_by = Sender.CONTROLLER
+    since_level = 2
+
+    id: int
+    error: ErrorCode
+    reason: str = ""
+    acls: list[Acl] = []
+    leader: int = -1  # the id of the active controller; -1: not known
+    offset: int = -1
+
+    @classmethod
+    def of(cls, request_id: int, outcome: AdminOutcome, leader: int, offset: int = -1) -> Self:
+        """Return the answer to a request. `leader` is the active controller."""
+        return cls(request_id, outcome.error, outcome.reason, list(outcome.acls), leader, offset)
+
+
+AdminAnswer = AdminDone | PartitionsDone | AclsDeleted
 
 
 class AdminRequest(Message, frozen=True):

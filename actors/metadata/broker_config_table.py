@@ -14,6 +14,7 @@ from typing import TypedDict, Unpack
 from msgspec.structs import asdict, replace
 
 from ...storage.limits import DEFAULT_MAP_BYTES
+from .authorizer import STANDARD_AUTHORIZER
 from .broker_config_row import Row, Verdict
 from .config_definition import BOOLEAN, INT_MAX, LONG_MAX
 from .topic_configs import DEFINITIONS as TOPIC_DEFINITIONS
@@ -281,6 +282,8 @@ _OBEYED = (
     ),
 )
 
+_OLDER_AUTHORIZERS = ("kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")
+
 _PROTOCOLS = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"
 
 _OF_NODES = (
@@ -437,13 +440,19 @@ _REFUSED = (
         _text("sasl.server.callback.handler.class", "class"),
         _int("sasl.server.max.receive.size", 524_288),
     ),
-    *_refused(
-        "There is no authorizer, so any client could do anything.",
-        _text("authorizer.class.name", "string", ""),
-        _flag("zookeeper.set.acl", "false", removed=True),
-        _flag("allow.everyone.if.no.acl.found", "false", off=("true",), internal=True),
+    _obeyed(
+        "Turns ACLs on. `secure = true` sets it.",
+        _text("authorizer.class.name", "string", "", choices=(STANDARD_AUTHORIZER, *_OLDER_AUTHORIZERS)),
+    ),
+    _obeyed(
+        "Whether every client may use a resource that has no ACL.",
+        _flag("allow.everyone.if.no.acl.found", "false", internal=True),
+    ),
+    _obeyed(
+        "The principals that may do everything, with semicolons between them.",
         _text("super.users", "string", internal=True),
     ),
+    *_harmless("No effect: there is no ZooKeeper.", _flag("zookeeper.set.acl", "false", removed=True)),
     *_refused(
         "Brokers limit only the number of all connections, with max.connections.",
         _int("max.connection.creation.rate", INT_MAX, low=0, dynamic=True),

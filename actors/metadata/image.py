@@ -25,6 +25,7 @@ from msgspec.structs import replace
 from ...storage.disk.interface import DiskReader
 from ..kernel import Incarnation
 from ..messages.envelope import Partition, TopicId
+from .authorizer import Authorizer, policy_of
 from .broker_config_table import TABLE
 from .broker_configs import ALL_BROKERS, LIKE_KAFKA, topic_defaults
 from .elr_election import kept
@@ -44,10 +45,12 @@ from .records import (
     PartitionCreated,
     ProducerIdsTaken,
     RequestDone,
+    SecurityRecord,
     TopicConfigured,
     TopicCreated,
     TopicDeleted,
 )
+from .security_image import SecurityImage
 from .snapshot import BadSnapshot, Snapshot, decode_snapshot, encode_snapshot, read_snapshots
 from .state import BrokerState, PartitionState, TopicState
 from .topic_configs import DEFINITIONS as TOPIC_DEFINITIONS
@@ -86,7 +89,20 @@ class MetadataImage:
         self.requests: dict[tuple[Incarnation, int], RequestDone] = {}  # the oldest first
         self.broker_configs: dict[int, dict[str, str]] = {}  # by broker; ALL_BROKERS for all
         self.topic_defaults: dict[str, str] = {}  # the values for topics that do not set their own
-        self.static_configs: Mapping[str, str] = {}  # broker configs from this node's cluster file, not from the log
+        self.security = SecurityImage()
+        self.authorizer: Authorizer | None = None  # None: every client may do everything
+        self._static_configs: Mapping[str, str] = {}
+
+    @property
+    def static_configs(self) -> Mapping[str, str]:
+        """The broker configs from this node's cluster file, not from the log. They turn the authorizer on."""
+        return self._static_configs
+
+    @static_configs.setter
+    def static_configs(self, configs: Mapping[str, str]) -> None:
+        self._static_configs = configs
+        policy = policy_of(configs)
+        self.authorizer = None if policy is None else Authorizer(self.security.acls, policy)
 
     # --- Reading
 
@@ -232,6 +248,8 @@ class MetadataImage:
                 self._expect(broker == ALL_BROKERS or broker in self.brokers, f"broker {broker} is unknown")
                 self.broker_configs[broker] = dict(configs)
                 self.topic_defaults = self.topic_defaults_with()
+            case _ if isinstance(record, SecurityRecord):
+                self.security.apply(record)
             case _:
                 raise ImpossibleRecord(f"at offset {self.end}: a record that cannot be applied: {record!r}")
 
@@ -364,6 +382,7 @@ class MetadataImage:
             requests=list(self.requests.values()),
             removed=[self.removed[broker] for broker in sorted(self.removed)],
             broker_configs=[BrokersConfigured(b, self.broker_configs[b]) for b in sorted(self.broker_configs)],
+            security=self.security.as_records(),
         )
 
     def state_hash(self) -> str:
@@ -393,6 +412,8 @@ class MetadataImage:
         image.removed = {broker.id: broker for broker in snapshot.removed}
         image.broker_configs = {of.broker: of.configs for of in snapshot.broker_configs}
         image.topic_defaults = image.topic_defaults_with()
+        for record in snapshot.security:
+            image.security.apply(record)
         return image
 
     def violations(self) -> list[str]:

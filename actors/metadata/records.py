@@ -11,8 +11,10 @@ from typing import ClassVar
 import msgspec
 
 from ..kernel import Incarnation
+from ..messages.acls import Acl
 from ..messages.admin import PartitionOutcome
 from ..messages.envelope import Partition, TopicId
+from ..messages.security import QuotaEntity, ScramCredential
 from .state import Claim
 
 
@@ -145,6 +147,7 @@ class RequestDone(MetadataRecord, frozen=True):
     topic_id: TopicId
     wall: int  # the controller's wall clock at the decision, in milliseconds
     outcomes: list[PartitionOutcome] = []
+    acls: list[Acl] = []
 
 
 class TopicConfigured(MetadataRecord, frozen=True):
@@ -181,3 +184,45 @@ class LevelRaised(MetadataRecord, frozen=True):
     since_level = 2
 
     level: int
+
+
+class UserChanged(MetadataRecord, frozen=True):
+    """The complete new state of a user. `created` is the metadata offset at which the user was created: a connection
+    that has logged in as an earlier user with the same name is not valid any more.
+    """
+
+    since_level = 2
+
+    name: str
+    created: int
+    credentials: list[ScramCredential] = []
+    keys: list[str] = []  # the public CURVE keys of its native clients, in Z85
+
+
+class UserDeleted(MetadataRecord, frozen=True):
+    """The user cannot log in any more."""
+
+    since_level = 2
+
+    name: str
+
+
+class AclsChanged(MetadataRecord, frozen=True):
+    """ACLs were created or deleted."""
+
+    since_level = 2
+
+    added: list[Acl] = []
+    removed: list[Acl] = []
+
+
+class QuotaChanged(MetadataRecord, frozen=True):
+    """All limits of an entity, after a change."""
+
+    since_level = 2
+
+    entity: QuotaEntity
+    limits: dict[str, float]
+
+
+SecurityRecord = UserChanged | UserDeleted | AclsChanged | QuotaChanged

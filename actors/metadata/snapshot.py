@@ -15,7 +15,7 @@ import msgspec
 
 from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 from ..levels import HIGHEST_LEVEL
-from .records import BrokersConfigured, ClusterDefaults, RequestDone
+from .records import BrokersConfigured, ClusterDefaults, RequestDone, SecurityRecord
 from .state import BrokerState, PartitionState, TopicState
 
 DIRECTORY = "snapshots"
@@ -48,12 +48,13 @@ class Snapshot(msgspec.Struct, frozen=True, array_like=True):
     requests: list[RequestDone]
     broker_configs: list[BrokersConfigured] = []
     removed: list[BrokerState] = []
+    security: list[SecurityRecord] = []
 
     @property
     def count(self) -> int:
         """The number of entries in all lists."""
         lists = (self.brokers, self.topics, self.partitions, self.requests, self.broker_configs, self.removed)
-        return sum(len(things) for things in lists)
+        return sum(len(things) for things in lists) + len(self.security)
 
 
 _encoder = msgspec.msgpack.Encoder(order="deterministic")

@@ -23,6 +23,7 @@ FREE_KAFKA_PORT = "127.0.0.1:0"
 KAFKA_PORT = 9092  # Kafka's usual port: the default for brokers that other machines can reach
 REGISTRY_PORT = 8081  # the same for a schema registry
 CONNECTIONS = 1_000_000  # of one broker, at most: it has no more file descriptors
+FIRST_USER = "admin"  # the super user that a secure cluster creates
 NO_KAFKA_PORT = "none"  # in place of an address: the broker does not serve Kafka clients
 
 Durability = Literal["fsync", "os"]
@@ -91,6 +92,7 @@ class ClusterOptions(Struct, frozen=True, forbid_unknown_fields=True):
     insecure: Flag = False  # whether nodes may listen where other machines reach them, without authentication
     level: Level = "newest"  # a number pins the cluster level: a start does not raise the level above it
     like: Like = "barnabas"  # "kafka": the defaults and bounds of Apache Kafka, see `broker_configs.with_like`
+    secure: Flag = False  # CURVE between nodes, SASL_SSL for Kafka clients, and ACLs that deny by default
 
 
 class TopicDefaults(Struct, frozen=True, forbid_unknown_fields=True):

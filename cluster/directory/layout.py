@@ -142,6 +142,8 @@ def write_formatted(formatted: FormattedCluster) -> None:
     content = msgspec.to_builtins(formatted, str_keys=True)
     content["pinned_level"] = content["config"]["cluster"].pop("level")
     content["like"] = content["config"]["cluster"].pop("like")
+    if not formatted.config.cluster.secure:
+        del content["config"]["cluster"]["secure"]  # release 0.2.0 refuses the key, and so never opens a secure cluster
     content["broker_configs"] = content["config"]["broker"].pop("given")
     content["topics"] = content["config"].pop("topic")
     for node in content["config"]["node"]:

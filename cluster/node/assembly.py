@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from random import Random
 from typing import NamedTuple
 
+from ...actors.access_refusals import AccessRefusals
 from ...actors.broker.broker import Broker, BrokerConfig
 from ...actors.controller.controller import ControllerConfig
 from ...actors.event_feed import EventFeed
@@ -95,7 +96,12 @@ def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str
 
 
 def kafka_listener(
-    formatted: FormattedCluster, node_id: int, made: Node, log: Callable[[str], None], descriptors: int
+    formatted: FormattedCluster,
+    node_id: int,
+    made: Node,
+    log: Callable[[str], None],
+    descriptors: int,
+    refusals: AccessRefusals,
 ) -> SocketListener | ListenerGroup | None:
     """Create the listener for Kafka clients of an assembled node, or return None if the node does not serve them.
     Its connections may take so many `descriptors`.
@@ -128,6 +134,8 @@ def kafka_listener(
         )
         for name, address, _ in formatted.listeners_of(node)
     ]
+    for listener in listeners:
+        listener.state.access_refusals = refusals
     if allowed(formatted):
         from ...transport.kafka.faults.interceptor import Interceptor
         from ...transport.kafka.faults.request_log import RequestLog

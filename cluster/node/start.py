@@ -5,6 +5,7 @@ from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ...actors.access_refusals import AccessRefusals
 from ...actors.broker.broker import Stop
 from ...actors.broker.writes import RESERVE_BYTES
 from ...actors.event_feed import REMEMBERED, EventLogged
@@ -100,6 +101,11 @@ def opened_node(
             added_brokers.note(event, node_loop)
             node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
 
+        def refused(event: Event) -> None:
+            log(f"{event.sentence()}: {event.cause}")
+            note(address(made.endpoint, "node"), event)
+
+        refusals = AccessRefusals(refused, lambda: monotonic_ns() / 1e9)
         config = formatted.config
         place = node_endpoints(config, node)
         added_brokers = AddedBrokers(place.watch)
@@ -109,7 +115,7 @@ def opened_node(
             broadcast=place.broadcast,
             subscribe=place.subscribe,
             topics={"M": BROKER},
-            listener=kafka_listener(formatted, node_id, made, log, budget.connections),
+            listener=kafka_listener(formatted, node_id, made, log, budget.connections, refusals),
             watch=place.watch,
             insecure=config.cluster.insecure,
             dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),

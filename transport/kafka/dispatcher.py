@@ -124,7 +124,8 @@ class Dispatcher:
                 connection.messages.append((short, BROKER, short.message))
                 return "Produce"
             header, reader = read_header(frame)
-            run, request = handler_of(header), read_request(header, reader)
+            run = handler_of(header, guarded=self.state.view.image.authorizer is not None)
+            request = read_request(header, reader)
         except Malformed as error:
             self._refuse(connection, "malformed", str(error))
             return "a malformed request"

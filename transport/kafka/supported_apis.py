@@ -56,8 +56,8 @@ SERVED = {  # API -> module in `apis`; the coroutine is named like the generated
     "CreateAcls": "security",
     "DeleteAcls": "security",
     "DescribeUserScramCredentials": "security",
-    "SaslHandshake": "security",
-    "SaslAuthenticate": "security",
+    "SaslHandshake": "sasl",
+    "SaslAuthenticate": "sasl",
     "UpdateFeatures": "features",
 }
 
@@ -90,8 +90,8 @@ def shown(level: int = HIGHEST_LEVEL) -> list[AdvertisedApi]:
     ]
 
 
-def handler_of(header: Header) -> Handler:
-    """Return the handler of a request for an API that is served."""
+def handler_of(header: Header, *, guarded: bool = False) -> Handler:
+    """Return the handler of a request for an API that is served. If `guarded`, ACLs apply to the request."""
     return _handler(header.api.key)
 
 

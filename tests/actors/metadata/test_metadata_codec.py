@@ -6,9 +6,12 @@ import pytest
 
 from barnabas.actors.kernel import Incarnation
 from barnabas.actors.levels import HIGHEST_LEVEL
+from barnabas.actors.messages.acls import Acl, Operation, Pattern, Permission, ResourceType
 from barnabas.actors.messages.envelope import Partition, TopicId
+from barnabas.actors.messages.security import QuotaEntity, Scram, ScramCredential
 from barnabas.actors.metadata.codec import RECORDS, UnreadableMetadata, decode_batches, encode_records
 from barnabas.actors.metadata.records import (
+    AclsChanged,
     BrokerDraining,
     BrokerFenced,
     BrokerRegistered,
@@ -23,10 +26,13 @@ from barnabas.actors.metadata.records import (
     PartitionChanged,
     PartitionCreated,
     ProducerIdsTaken,
+    QuotaChanged,
     RequestDone,
     TopicConfigured,
     TopicCreated,
     TopicDeleted,
+    UserChanged,
+    UserDeleted,
 )
 from barnabas.storage.records.batch import InvalidBatch, Record, encode_batch
 
@@ -48,6 +54,10 @@ ALL: list[MetadataRecord] = [
     BrokersConfigured(-1, {"log.retention.ms": "6"}),
     BrokerDraining(1, True),
     BrokerRemoved(1, 2),
+    UserChanged("alice", 7, [ScramCredential(Scram.SHA_256, 4096, b"salt", b"stored", b"server")], ["k" * 40]),
+    UserDeleted("alice"),
+    AclsChanged([Acl(ResourceType.TOPIC, "o", Pattern.PREFIXED, "User:alice", "*", Operation.READ, Permission.ALLOW)]),
+    QuotaChanged(QuotaEntity("alice", ""), {"producer_byte_rate": 1024.0}),
     LevelRaised(2),
 ]
 

@@ -13,8 +13,6 @@ from ..messages.describe_user_scram_credentials import (
     DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,
 )
-from ..messages.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
-from ..messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
 from ..request_context import RequestContext
 
 _NO_ACLS = ErrorCode.SECURITY_DISABLED, "Barnabas has no authorizer and no ACLs: every client may do everything."
@@ -40,11 +38,3 @@ async def describe_user_scram_credentials(
     times = Counter(user.name for user in request.users or ())
     results = [DescribeUserScramCredentialsResult(user, *(_TWICE if times[user] > 1 else _NO_USER)) for user in times]
     return DescribeUserScramCredentialsResponse(error_message=None, results=results)
-
-
-async def sasl_handshake(request: SaslHandshakeRequest, context: RequestContext) -> SaslHandshakeResponse:
-    return SaslHandshakeResponse(ErrorCode.ILLEGAL_SASL_STATE)
-
-
-async def sasl_authenticate(request: SaslAuthenticateRequest, context: RequestContext) -> SaslAuthenticateResponse:
-    return SaslAuthenticateResponse(ErrorCode.ILLEGAL_SASL_STATE, "Barnabas has no SASL: use the protocol PLAINTEXT.")

@@ -1,0 +1,1 @@
+"""The gate for native messages of users, in a secure cluster."""
