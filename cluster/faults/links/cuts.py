@@ -6,11 +6,15 @@ node gets no error and can notice only the silence. Messages of clients always a
 
 from collections.abc import Iterable
 from random import Random
+from typing import TYPE_CHECKING
 
 from ....actors.kernel import Actor, Address, Incarnation, Millis, node_of
 from ....actors.messages.envelope import Envelope
 from ....actors.node import Node
 from ....storage.disk.interface import Disk
+
+if TYPE_CHECKING:
+    from ....actors.gate.gate import Caller
 
 
 class Cuts:
@@ -52,9 +56,11 @@ class CutNode(Node):
         super().__init__(endpoint, incarnation, disk, random, actors)
         self._cuts = cuts
 
-    def deliver(self, envelope: Envelope, origin: str, now: Millis, wall: Millis) -> None:
+    def deliver(
+        self, envelope: Envelope, origin: str, now: Millis, wall: Millis, caller: "Caller | None" = None
+    ) -> None:
         if not self._cuts.between(node_of(Address(envelope.sender)), self.endpoint):
-            super().deliver(envelope, origin, now, wall)
+            super().deliver(envelope, origin, now, wall, caller)
 
     def peer_gone(self, node: str, incarnation: Incarnation, now: Millis, wall: Millis) -> None:
         if not self._cuts.between(node, self.endpoint):  # a refused connection is information too
