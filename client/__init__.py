@@ -10,6 +10,12 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from ..actors.errors import ErrorCode as ErrorCode
+    from ..actors.messages.acls import Acl as Acl
+    from ..actors.messages.acls import AclFilter as AclFilter
+    from ..actors.messages.acls import Operation as Operation
+    from ..actors.messages.acls import Pattern as Pattern
+    from ..actors.messages.acls import Permission as Permission
+    from ..actors.messages.acls import ResourceType as ResourceType
     from ..actors.messages.admin import ConfigEntry as ConfigEntry
     from ..actors.messages.admin import ConfigSource as ConfigSource
     from ..actors.messages.admin import ConfigSynonym as ConfigSynonym
@@ -26,6 +32,11 @@ if TYPE_CHECKING:
     from ..actors.messages.group_admin import GroupListing as GroupListing
     from ..actors.messages.group_admin import MemberDescription as MemberDescription
     from ..actors.messages.groups import TopicPartitions as TopicPartitions
+    from ..actors.messages.security import AccessExplained as AccessExplained
+    from ..actors.messages.security import Quota as Quota
+    from ..actors.messages.security import QuotaEntity as QuotaEntity
+    from ..actors.messages.security import UserDescription as UserDescription
+    from .acls import acls_for as acls_for
     from .admin import Admin as Admin
     from .asyncio_admin import AsyncAdmin as AsyncAdmin
     from .asyncio_consumer import AsyncConsumer as AsyncConsumer
@@ -41,6 +52,9 @@ if TYPE_CHECKING:
     from .runtime import Runtime as Runtime
 
 _HOMES = {
+    "AccessExplained": "..actors.messages.security",
+    "Acl": "..actors.messages.acls",
+    "AclFilter": "..actors.messages.acls",
     "Admin": ".admin",
     "AsyncAdmin": ".asyncio_admin",
     "AsyncConsumer": ".asyncio_consumer",
@@ -59,18 +73,26 @@ _HOMES = {
     "GroupListing": "..actors.messages.group_admin",
     "LogDescription": "..actors.messages.admin",
     "MemberDescription": "..actors.messages.group_admin",
+    "Operation": "..actors.messages.acls",
     "Partition": "..actors.messages.envelope",
     "PartitionDescription": "..actors.messages.describe_cluster",
     "PartitionOutcome": "..actors.messages.admin",
+    "Pattern": "..actors.messages.acls",
+    "Permission": "..actors.messages.acls",
     "Producer": ".producer",
+    "Quota": "..actors.messages.security",
+    "QuotaEntity": "..actors.messages.security",
     "Reassignment": "..actors.messages.admin",
     "RecordMetadata": ".delivery",
+    "ResourceType": "..actors.messages.acls",
     "Runtime": ".runtime",
     "SendFuture": ".delivery",
     "TopicDescription": "..actors.messages.describe_cluster",
     "TopicId": "..actors.messages.envelope",
     "TopicPartition": ".fetch_buffer",
     "TopicPartitions": "..actors.messages.groups",
+    "UserDescription": "..actors.messages.security",
+    "acls_for": ".acls",
 }
 
 

@@ -10,6 +10,7 @@ from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcom
 from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
+from .admin_security import AdminSecurity
 from .arguments import ConfigValue
 from .internals.admin_core import broker_name, config_changes
 from .internals.core import wait_for_steps
@@ -17,7 +18,7 @@ from .internals.signatures import checked
 
 
 @checked()
-class Admin(AdminGroups):
+class Admin(AdminGroups, AdminSecurity):
     """The blocking admin client. Several threads may share one. After a fork the child process needs a new one.
 
     `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `runtime` replaces

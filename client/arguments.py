@@ -36,7 +36,7 @@ class WrongValue(ValueError):
 def wrong_type(what: str, expected: str, value: object) -> TypeError:
     """Return the error for a value of the wrong type."""
     found = "None" if value is None else f"{type(value).__name__} {reprlib.repr(value)}"
-    return TypeError(f"{what} is {expected}, not {found}")
+    return TypeError(f"{what} is {expected}, not {type(value).__name__ if what == 'password' else found}")
 
 
 def is_whole(value: object) -> TypeGuard[SupportsIndex]:

@@ -90,6 +90,10 @@ class Refused(BarnabasError):
     """The cluster refused the request. `code` is the reason."""
 
 
+class NotAuthorized(Refused):
+    """No ACL allows the operation to this user, or the user or its key was deleted."""
+
+
 class Closed(BarnabasError):
     """The client is closed."""
 
@@ -131,6 +135,9 @@ _BY_CODE: dict[ErrorCode, type[BarnabasError]] = {
     ErrorCode.FENCED_INSTANCE_ID: NotAMember,
     ErrorCode.UNRELEASED_INSTANCE_ID: NotAMember,
     ErrorCode.GROUP_ID_NOT_FOUND: UnknownGroup,
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED: NotAuthorized,
+    ErrorCode.GROUP_AUTHORIZATION_FAILED: NotAuthorized,
+    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: NotAuthorized,
     ErrorCode.NON_EMPTY_GROUP: GroupNotEmpty,
     ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC: GroupNotEmpty,
 }

@@ -47,6 +47,7 @@ from ..messages.envelope import PeerBack, PeerGone, TopicId
 from ..messages.group_admin import GroupsListed
 from ..messages.groups import GroupReply
 from ..messages.leadership import Leadership, LeadershipUpdate
+from ..metadata.authorizer import NO_AUTHORIZER
 from .commands import (
     AlterCluster,
     AskAllCoordinators,
@@ -349,6 +350,8 @@ class AdminActor(Actor):
         ):
             # This broker's metadata is older than what this client has already seen.
             self._retry_in(answer.id, AGAIN_MS, ctx)
+        elif answer.error is ErrorCode.SECURITY_DISABLED:
+            self._fail(answer.id, Failure(Why.REFUSED, NO_AUTHORIZER, answer.error), ctx)
         elif answer.error is not ErrorCode.NONE:
             return
         elif isinstance(answer, Described) and answer.majority_lost_at >= 0:

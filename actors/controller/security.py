@@ -30,7 +30,7 @@ from ..messages.security import (
     UserDescription,
     UsersListed,
 )
-from ..metadata.authorizer import ANONYMOUS, AUTHORIZER, Identity
+from ..metadata.authorizer import ANONYMOUS, NO_AUTHORIZER, Identity
 from ..metadata.image import MetadataImage
 from ..metadata.records import AclsChanged, QuotaChanged, UserChanged, UserDeleted
 from ..metadata.scram_keys import ITERATIONS
@@ -43,8 +43,6 @@ MAX_QUOTAS = 10_000  # entities
 MAX_NAME_CHARS = 1_000  # of a user, principal, client id or resource; the subject of a certificate is a principal
 MAX_SALT_BYTES = 1_024
 MAX_COMPARISONS = 2_000_000  # of filters with ACLs in one request: about a second
-
-NO_AUTHORIZER = f"The cluster has no authorizer, so every client may do everything: set {AUTHORIZER}, or secure = true."
 
 _Z85_KEY = re.compile(r"[0-9A-Za-z.\-:+=^!/*?&<>()\[\]{}@%$#]{40}")
 _ASKED = "a client asked for it"

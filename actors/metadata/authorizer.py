@@ -33,6 +33,8 @@ SUPER_USERS = "super.users"
 ALLOW_EVERYONE = "allow.everyone.if.no.acl.found"
 STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
+NO_AUTHORIZER = f"The cluster has no authorizer, so every client may do everything: set {AUTHORIZER}, or secure = true."
+
 ANONYMOUS = "User:ANONYMOUS"  # the principal of a client that has neither logged in nor shown a certificate
 
 REMEMBERED = 50_000  # decisions; then all are forgotten

@@ -130,10 +130,10 @@ class AdminCore(ClientCore):
         return self._change(name, request, timeout, lambda done: done.topic_id, partitions=1)
 
     def _delete_topic(self, name: str, timeout: float) -> PendingRequest[None]:
-        return self._change(name, DeleteTopic(NO_ID, NO_CLIENT, name), timeout, _no_result)
+        return self._change(name, DeleteTopic(NO_ID, NO_CLIENT, name), timeout, no_result)
 
     def _add_partitions(self, topic: str, total: int, timeout: float) -> PendingRequest[None]:
-        return self._change(topic, CreatePartitions(NO_ID, NO_CLIENT, topic, total), timeout, _no_result, total)
+        return self._change(topic, CreatePartitions(NO_ID, NO_CLIENT, topic, total), timeout, no_result, total)
 
     def _delete_records(
         self, topic: str, offsets: Mapping[int, int | None], timeout: float
@@ -172,7 +172,7 @@ class AdminCore(ClientCore):
         self, kind: ConfigKind, name: str, changes: Sequence[ConfigChange], timeout: float
     ) -> PendingRequest[None]:
         of = name if kind == "topic" else f"broker {name}" if name else "all brokers"
-        return self._change(of, AlterConfigs(NO_ID, NO_CLIENT, kind, name, list(changes)), timeout, _no_result)
+        return self._change(of, AlterConfigs(NO_ID, NO_CLIENT, kind, name, list(changes)), timeout, no_result)
 
     def _describe_configs(self, kind: ConfigKind, name: str, timeout: float) -> PendingRequest[list[ConfigEntry]]:
         def read(answer: ConfigsDescribed) -> list[ConfigEntry]:
@@ -188,14 +188,14 @@ class AdminCore(ClientCore):
     # --- Brokers and the cluster
 
     def _decommission(self, broker: int, cancel: bool, timeout: float) -> PendingRequest[None]:
-        return self._change(f"broker {broker}", DrainBroker(NO_ID, NO_CLIENT, broker, cancel), timeout, _no_result)
+        return self._change(f"broker {broker}", DrainBroker(NO_ID, NO_CLIENT, broker, cancel), timeout, no_result)
 
     def _remove_broker(self, broker: int, timeout: float) -> PendingRequest[None]:
-        return self._change(f"broker {broker}", RemoveBroker(NO_ID, NO_CLIENT, broker), timeout, _no_result)
+        return self._change(f"broker {broker}", RemoveBroker(NO_ID, NO_CLIENT, broker), timeout, no_result)
 
     def _upgrade_cluster(self, level: int | None, validate_only: bool, timeout: float) -> PendingRequest[None]:
         request = RaiseLevel(NO_ID, NO_CLIENT, HIGHEST_LEVEL if level is None else level, validate_only)
-        return self._change("the cluster level", request, timeout, _no_result)
+        return self._change("the cluster level", request, timeout, no_result)
 
     def _describe_logs(
         self, broker: int, partitions: Sequence[Partition] | None, timeout: float
@@ -269,5 +269,5 @@ def _reader(answer_type: type[A], read: Callable[[A], T]) -> Callable[[object], 
     return checked_read
 
 
-def _no_result(answer: object) -> None:
+def no_result(answer: object) -> None:
     """Read an answer that only says that the request has succeeded."""
