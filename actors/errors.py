@@ -146,6 +146,11 @@ _RETRIABLE = frozenset(
 )
 
 
+NOT_AUTHORIZED = frozenset(
+    {ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.GROUP_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED}
+)
+
+
 class LaterError(NamedTuple):
     """The cluster level that has brought an error code, and the code that peers below this level get instead."""
 

@@ -106,6 +106,10 @@ class _Context(Context):
     def send(self, to: Address, message: Message, after: Generation | None = None) -> None:
         node = self._node
         peer, _, actor = to.rpartition("/")
+        if node.gate is not None:
+            if (visible := node.gate.answer_for(peer, message)) is None:
+                return
+            message = visible
         if LATER_ERRORS and (level := self.levels.of(peer)) < HIGHEST_LEVEL:
             message = with_known_errors(message, level)
         to_incarnation = node._incarnations.get(peer, _UNKNOWN)
@@ -222,6 +226,14 @@ class Node:
             self.dropped += type(body) is not Reborn
             return
         sender: Address = f"{origin}/{envelope.sender.rpartition('/')[2]}"  # type: ignore[assignment]  # saves a call
+        if caller is not None:
+            assert self.gate is not None, "a node with users has a gate"
+            admitted, answer = self.gate.admit(body, envelope.to, origin, caller)
+            if answer is not None:
+                self._contexts[envelope.to].send(sender, answer)
+            if admitted is None:
+                return
+            body = admitted
         self.ran.add(envelope.to)
         actor.on_message(sender, body, self._contexts[envelope.to])
         if self._local_messages:
@@ -260,6 +272,8 @@ class Node:
         self.now, self.wall = now, wall
         self._incarnations.pop(route, None)
         self.levels.peers.pop(route, None)
+        if self.gate is not None:
+            self.gate.route_gone(route)
         gone = RouteGone(route)
         self.ran.update(self.actors)
         for name, actor in self.actors.items():

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..actors.clients.commands import Failure, Why
-from ..actors.errors import ErrorCode
+from ..actors.errors import NOT_AUTHORIZED, ErrorCode
 
 
 class BarnabasError(Exception):
@@ -135,9 +135,7 @@ _BY_CODE: dict[ErrorCode, type[BarnabasError]] = {
     ErrorCode.FENCED_INSTANCE_ID: NotAMember,
     ErrorCode.UNRELEASED_INSTANCE_ID: NotAMember,
     ErrorCode.GROUP_ID_NOT_FOUND: UnknownGroup,
-    ErrorCode.TOPIC_AUTHORIZATION_FAILED: NotAuthorized,
-    ErrorCode.GROUP_AUTHORIZATION_FAILED: NotAuthorized,
-    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: NotAuthorized,
+    **dict.fromkeys(NOT_AUTHORIZED, NotAuthorized),
     ErrorCode.NON_EMPTY_GROUP: GroupNotEmpty,
     ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC: GroupNotEmpty,
 }

@@ -42,15 +42,17 @@ def validate_batch(
     *,
     compacted: bool,
     kafka_client: bool,
+    untrusted: bool = False,
 ) -> None:
     """Check a batch, and correct its header in place. Raises InvalidBatch or InvalidRecords."""
-    if not (kafka_client or compacted) and rules == _NO_RULES:
+    foreign = kafka_client or untrusted
+    if not (foreign or compacted) and rules == _NO_RULES:
         return
     allowed = rules.timestamps(wall, kafka_client=kafka_client)
     latest = header.max_timestamp
     largest = rules.max_record_bytes if header.compression else None
-    if kafka_client or compacted or largest is not None or allowed.start > 0 or latest not in allowed:
-        if kafka_client and header.compression == LZ4:
+    if foreign or compacted or largest is not None or allowed.start > 0 or latest not in allowed:
+        if foreign and header.compression == LZ4:
             check_lz4_frame(memoryview(data)[HEADER_SIZE:])
         body = body_of(data, header)
         scan = scan_records(body, header.count)

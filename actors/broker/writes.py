@@ -161,7 +161,13 @@ class Writes:
             first = self._known(leading, header, request, ctx)
             if first is None:  # a duplicate was valid when it was written, even if its timestamps are too old by now
                 validate_batch(
-                    data, header, rules, wall, compacted=settings.compacted, kafka_client=request.kafka_client
+                    data,
+                    header,
+                    rules,
+                    wall,
+                    compacted=settings.compacted,
+                    kafka_client=request.kafka_client,
+                    untrusted=request.untrusted,
                 )
         except InvalidBatch as error:
             code = _REFUSALS.get(error.code, ErrorCode.INVALID_RECORD)

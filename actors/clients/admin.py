@@ -43,7 +43,7 @@ from ..messages.consume import OffsetsFound
 from ..messages.coordinators import CoordinatorsFound
 from ..messages.delete_records import RecordsDeleted
 from ..messages.describe_cluster import Describe, Described
-from ..messages.envelope import PeerBack, PeerGone, TopicId
+from ..messages.envelope import Denied, PeerBack, PeerGone, TopicId
 from ..messages.group_admin import GroupsListed
 from ..messages.groups import GroupReply
 from ..messages.leadership import Leadership, LeadershipUpdate
@@ -212,6 +212,10 @@ class AdminActor(Actor):
                 self._on_done(sender, message, ctx)
             case Described() | QueryAnswer():
                 self._on_answer(sender, message, ctx)
+            case Denied() if message.id in self._pending:
+                self._fail(message.id, Failure(Why.REFUSED, message.reason, message.error), ctx)
+            case Denied():
+                self._groups.on_denied(message, ctx)
             case Leadership() | LeadershipUpdate():
                 moved = self.leadership.on_message(message, ctx)
                 self._lookup.on_leadership_change(moved)

@@ -288,7 +288,7 @@ class ConsumerActor(Actor):
         if not self.leadership.answered_about(topic):
             failure = self.leadership.unreachable()
         else:
-            failure = Failure(Why.UNKNOWN_TOPIC, f"there is no topic {topic}: create it first, or check its name")
+            failure = self.leadership.no_topic(topic)
         self._callbacks.failed(topic, -1, 0, failure)
 
     def _fail(self, reader: _Reader, failure: Failure) -> None:

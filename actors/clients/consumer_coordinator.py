@@ -18,7 +18,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from ..errors import ErrorCode
+from ..errors import NOT_AUTHORIZED, ErrorCode
 from ..kernel import Context, Message, Timer, node_of
 from ..messages.coordinators import CoordinatorsFound
 from ..messages.envelope import Partition
@@ -375,7 +375,9 @@ class ConsumerCoordinator:
 
     def failed(self, token: object, failure: Failure) -> None:
         """A request failed. This object repeats its own requests as long as the partitions are assigned."""
-        if isinstance(token, _StartOffsetsToken):
+        if isinstance(token, _StartOffsetsToken) and failure.error in NOT_AUTHORIZED:
+            self._callbacks.group_failed(failure)
+        elif isinstance(token, _StartOffsetsToken):
             self._starts.append((token.partitions, None))
         elif isinstance(token, _CommittedOffsetsToken):
             self._callbacks.lookup_failed(token.token, failure)

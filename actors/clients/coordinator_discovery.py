@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..errors import ErrorCode
+from ..errors import NOT_AUTHORIZED, ErrorCode
 from ..kernel import Address, Context, Millis, address, node_of
 from ..messages.coordinators import CoordinatorKind, CoordinatorsFound, FindCoordinator
 from ..messages.envelope import Partition
@@ -74,6 +74,10 @@ class CoordinatorDiscovery:
         self._request_id = 0
         self._leadership.want(GROUP_OFFSETS, ctx)  # the topic exists now: follow its leaders
         place = message.places[0] if message.places else None
+        if place is not None and place.error in NOT_AUTHORIZED:
+            # Any broker refuses the group's requests too, and the owner then handles that answer.
+            self._route = Route(_coordinator_at(node_of(self._leadership.any_broker())), -1)
+            return True
         if place is None or place.error is not ErrorCode.NONE:
             return False
         self._route = Route(_coordinator_at(place.endpoint), place.leader_epoch)

@@ -20,7 +20,7 @@ import msgspec
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message, Millis, Timer, address, node_of
 from ..messages.coordinators import CoordinatorsFound
-from ..messages.envelope import Partition
+from ..messages.envelope import Denied, Partition
 from ..messages.group_admin import DeleteGroup, GroupListing, GroupsListed, ListGroups
 from ..messages.groups import GroupReply
 from ..metadata.internal_topics import GROUP_OFFSETS, internal_topic
@@ -180,6 +180,11 @@ class CoordinatorRequests:
         else:
             sentence = reply.reason or f"group {pending.command.request.group}: {reply.error.name}"
             self._fail(reply.id, Failure(Why.REFUSED, sentence, reply.error), ctx)
+
+    def on_denied(self, denial: Denied, ctx: Context) -> None:
+        """A node refuses a request, because the user of this client was deleted."""
+        if denial.id in self._pending:
+            self._fail(denial.id, Failure(Why.REFUSED, denial.reason, denial.error), ctx)
 
     def on_listed(self, sender: Address, reply: GroupsListed, ctx: Context) -> None:
         """Handle the list of the groups of one broker."""

@@ -247,7 +247,7 @@ class DeletionRequests:
                 sentence = f"{command.topic} has {name.partitions} partitions, there is no partition {beyond[0]}"
                 return Failure(Why.UNKNOWN_TOPIC, sentence)
         elif self._leadership.answered_about(command.topic) and ctx.now >= owner.unknown_at:
-            return Failure(Why.UNKNOWN_TOPIC, f"there is no topic {command.topic}: check its name")
+            return self._leadership.no_topic(command.topic)
         if ctx.now < owner.deadline:
             return None
         if not self._leadership.answered_about(command.topic):

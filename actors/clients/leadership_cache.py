@@ -70,6 +70,7 @@ class Route(NamedTuple):
 
 
 NOBODY = Leader(-1, -1)
+_EVERYTHING = ""  # in `Leadership.denied`
 
 
 def backoff_ms(attempt: int, ctx: Context, least: int = RETRY_MIN_MS, most: int = RETRY_MAX_MS) -> int:
@@ -106,6 +107,7 @@ class LeadershipCache:
         self._deleted_topics: dict[TopicId, int] = {}  # with a metadata offset at which the topic was gone
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
         self._answered_topics: dict[str, int] = {}  # topics about which a broker has answered, with the request's id
+        self._denied: dict[str, tuple[int, Failure]] = {}  # topics that the user may not see, with the request's id
         self._answered_at = 0  # when a broker with a lease last answered
         self.last_answer_stale = False  # it came from a broker without a lease
         self._target = -1  # the newest metadata offset that was seen in a message
@@ -153,8 +155,17 @@ class LeadershipCache:
         """Whether the topic does not exist, as a broker with a lease has answered to a later request than this one."""
         return topic not in self.topics and self._answered_topics.get(topic, request) > request
 
+    def no_topic(self, topic: str, error: ErrorCode = ErrorCode.NONE) -> Failure:
+        """Return the failure to report when a broker has answered about a topic, and has not listed it."""
+        request, denial = self._denied.get(topic, (-1, None))
+        if denial is not None and request >= self._answered_topics.get(topic, request):
+            return denial
+        return Failure(Why.UNKNOWN_TOPIC, f"there is no topic {topic}: create it first, or check its name", error)
+
     def unreachable(self) -> Failure:
         """Return the failure to report when no broker has answered."""
+        if _EVERYTHING in self._denied:
+            return self._denied[_EVERYTHING][1]
         places = ", ".join(self.bootstrap)
         silence = f"no broker answers at {places}: is the cluster up, and does it run Barnabas {VERSION} or later?"
         if self.last_answer_stale:
@@ -246,8 +257,11 @@ class LeadershipCache:
         ctx.set_timer(FetchDue(), delay_ms)
 
     def _on_digest(self, digest: Leadership, ctx: Context) -> list[Partition]:
+        for name, reason in digest.denied.items():
+            self._denied[name] = (digest.id, Failure(Why.REFUSED, reason, digest.error))
         if digest.error is not ErrorCode.NONE or self._is_other_cluster(digest.cluster_id):
             return []
+        self._denied.pop(_EVERYTHING, None)
         self.answered = True
         self.last_answer_stale = digest.stale
         if not digest.stale:
@@ -282,6 +296,7 @@ class LeadershipCache:
         ours, so these topics were deleted.
         """
         listed = {topic.name for topic in digest.topics}
+        listed.update(name for name, (request, _) in self._denied.items() if request == digest.id)  # they may exist
         names = [name for name in (self.topics if asked is None else asked) if name not in listed]
         moved: list[Partition] = []
         for name in names:

@@ -205,7 +205,7 @@ class OffsetLookup:
             return self._leadership.unreachable()
         name = self._leadership.topics.get(query.topic)
         if name is None:
-            return Failure(Why.UNKNOWN_TOPIC, f"there is no topic {query.topic}: create it first, or check its name")
+            return self._leadership.no_topic(query.topic)
         if query.index >= name.partitions:
             sentence = f"{query.topic} has {name.partitions} partitions, there is no partition {query.index}"
             return Failure(Why.UNKNOWN_TOPIC, sentence)

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...storage.limits import MAX_BATCH
-from ..errors import ErrorCode
+from ..errors import NOT_AUTHORIZED, ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Payload, Timer, node_of
 from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
 from ..messages.leadership import Leadership, LeadershipUpdate
@@ -522,6 +522,8 @@ class ProducerActor(Actor):
         # The answer to any request of the current series is enough; otherwise the producer would ask slow brokers again
         # and again. An answer to an older request may contain a producer id that was already given up.
         asked = self._identity_asked >= 0 and message.id >= self._identity_since
+        if asked and message.error in NOT_AUTHORIZED:
+            self._fail_without_id(message.error, ctx)
         if not asked or message.error is not ErrorCode.NONE:
             return  # the timer asks again
         self._identity = ProducerIdAndEpoch(message.producer_id, message.producer_epoch)
@@ -529,6 +531,15 @@ class ProducerActor(Actor):
         self._identity_attempt = 0
         self._scheduler.recheck_all()
         ctx.cancel_timer(IdentityDue())
+
+    def _fail_without_id(self, error: ErrorCode, ctx: Context) -> None:
+        """The user may write no topic, so it gets no producer id. A later record asks again."""
+        self._identity_asked = -1
+        ctx.cancel_timer(IdentityDue())
+        for partition_queue in [*self._partition_queues.by_partition.values()]:
+            if partition_queue.identity is None:
+                sentence = f"this user may not WRITE topic {partition_queue.topic!r}: `barnabas acl explain` says why"
+                self._report(partition_queue.fail_all(Failure(Why.REFUSED, sentence, error)))
 
     # --- Outcomes ---
 
@@ -573,8 +584,7 @@ class ProducerActor(Actor):
     def _unknown_topic_failure(self, topic: str) -> Failure:
         if may_appear(topic) and not self.leadership.answered_about(topic):
             return self.leadership.unreachable()
-        sentence = f"there is no topic {topic}: create it first, or check its name"
-        return Failure(Why.UNKNOWN_TOPIC, sentence, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        return self.leadership.no_topic(topic, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
     # --- Flush and close ---
 

@@ -22,7 +22,7 @@ from ..errors import ErrorCode
 from ..kernel import Actor, Address, Context, Message, Millis, Payload, Timer, address
 from ..messages.consume import Consume, Consumed, ConsumePartition
 from ..messages.describe_cluster import Describe, Described, PartitionDescription
-from ..messages.envelope import Partition
+from ..messages.envelope import Denied, Partition
 from ..messages.leadership import Leadership, LeadershipUpdate
 from ..messages.metrics import Measure, Measured, ReplicaMeasure
 from ..messages.produce import Produce, ProduceBatch, Produced
@@ -128,6 +128,8 @@ class TracerActor(Actor):
                 self._on_produced(message, ctx)
             case Consumed() if self._trace is not None:
                 self._on_consumed(message, ctx)
+            case Denied() if self._trace is not None:
+                self._fail(Why.REFUSED, message.reason, ctx)
             case Close():
                 self._callbacks.closed()
             case _:

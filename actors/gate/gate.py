@@ -1,4 +1,9 @@
-"""Decides which messages of a user reach the actors of a node."""
+"""Decides which messages of a user reach the actors of a node, and what the user sees of their answers.
+
+Nodes have the cluster's key, and pass no gate. Every other message needs a rule in `rules.py`, so a message is for
+nodes only until somebody writes its rule. The gate looks up the user of the key for each message: a deleted user or ACL
+takes effect on open connections.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +13,15 @@ from typing import NamedTuple
 from ..access_refusals import AccessRefusals
 from ..broker.broker import Broker
 from ..controller.controller import Controller
-from ..kernel import Actor
+from ..kernel import Actor, Message
+from ..messages.envelope import Denied
 from ..metadata.image import MetadataImage
+from .filters import filtered
+from .rights import NotAllowed, Rights
+from .rules import RULES, Verdict
+
+OPEN_ACTORS = frozenset(("broker", "controller", "groups", "events"))
+"""The actors that serve clients. The others, such as `gateway`, act with the rights of the node."""
 
 
 class Caller(NamedTuple):
@@ -23,16 +35,42 @@ class NativeGate:
     """The gate of one node, which has these actors."""
 
     def __init__(self, actors: Mapping[str, Actor], refusals: AccessRefusals) -> None:
-        self._actors = actors
+        self._broker = next((actor for actor in actors.values() if isinstance(actor, Broker)), None)
+        self._controller = next((actor for actor in actors.values() if isinstance(actor, Controller)), None)
         self._refusals = refusals
+        self._callers: dict[str, Caller] = {}  # by route
 
     @property
     def image(self) -> MetadataImage:
         """The newest metadata on this node."""
-        images = [actor.metadata.image for actor in self._actors.values() if isinstance(actor, Broker)]
-        images += [actor.image for actor in self._actors.values() if isinstance(actor, Controller)]
-        return max(images, key=lambda image: image.end) if images else MetadataImage()
+        controller = self._controller
+        if self._broker is None:
+            return MetadataImage() if controller is None else controller.image
+        image = self._broker.metadata.image
+        return image if controller is None or controller.image.end <= image.end else controller.image
 
     def user_of(self, key: str) -> str | None:
         """Return the name of the user with this key, or None if this node knows no such user."""
         return self.image.security.keys.get(key)
+
+    def admit(self, message: Message, actor: str, route: str, caller: Caller) -> Verdict:
+        """Decide what is delivered of a message for this actor, and what the gate answers itself."""
+        self._callers[route] = caller
+        rights = Rights(self.image, *caller, self._refusals)
+        rule = RULES.get(type(message))
+        if rule is None or actor not in OPEN_ACTORS:
+            rights.report(f"only nodes may send {type(message).__name__} to the actor {actor!r:.40}")
+            return Verdict()
+        try:
+            return rule(message, rights)
+        except NotAllowed as refusal:
+            return Verdict(answer=Denied(getattr(message, "id", 0), refusal.error, refusal.reason))
+
+    def answer_for(self, route: str, answer: Message) -> Message | None:
+        """Return what leaves of an actor's answer to this route, or None."""
+        caller = self._callers.get(route)
+        return answer if caller is None else filtered(answer, Rights(self.image, *caller, self._refusals))
+
+    def route_gone(self, route: str) -> None:
+        """The connection has closed. Its route is never used again, so later answers reach nobody."""
+        self._callers.pop(route, None)

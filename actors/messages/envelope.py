@@ -4,6 +4,7 @@ from typing import NamedTuple, NewType
 
 import msgspec
 
+from ..errors import ErrorCode
 from ..kernel import Incarnation, Message, Sender
 from ..levels import HIGHEST_LEVEL
 
@@ -59,6 +60,19 @@ class Reborn(Message, frozen=True):
     """
 
     sent_by = Sender.CLIENT
+
+
+class Denied(Message, frozen=True):
+    """The gate of a secure node has refused the request with this id. Requests about records and groups get their usual
+    answer with the error instead.
+    """
+
+    sent_by = Sender.NODE
+    since_level = 2
+
+    id: int
+    error: ErrorCode
+    reason: str
 
 
 class PeerGone(Message, frozen=True):

@@ -67,3 +67,6 @@ class Leadership(Message, frozen=True):
     controller: int = -1
     broadcasts: list[str] = []  # endpoints of the controllers' PUB sockets
     stale: bool = False  # the broker has no lease, so a topic that it does not list may exist by now
+    # Only with an error, from the gate of a secure node: why the client may not see these requested topics. The digest
+    # of the others follows. The name "" means that the client may see nothing.
+    denied: dict[str, str] = {}

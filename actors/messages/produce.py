@@ -26,6 +26,7 @@ class Produce(Message, frozen=True):
     batches: list[ProduceBatch]
     # Kafka's rules apply: a producer that the log does not know may begin at any sequence, and all records are scanned.
     kafka_client: bool = False
+    untrusted: bool = False  # all records are scanned; the gate of a secure node sets this for users
 
 
 class ProducedBatch(Part, frozen=True):

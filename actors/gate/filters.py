@@ -1,0 +1,86 @@
+"""Takes out of an answer what its client may not see.
+
+Lists are filtered and not refused, as in Kafka. An answer that has waited in an actor is checked again, because an ACL
+may have been removed meanwhile.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ..errors import ErrorCode
+from ..kernel import Message
+from ..messages.acls import Operation, ResourceType
+from ..messages.consume import Consumed, ConsumedPartition
+from ..messages.describe_cluster import Described
+from ..messages.event_feed import EventsFetched
+from ..messages.group_admin import GroupDescribed, GroupDescription, GroupsListed
+from ..messages.groups import TopicPartitions
+from ..messages.leadership import Leadership
+from ..messages.offsets import OffsetsFetched
+from ..metadata.internal_topics import GROUP_OFFSETS
+from .rights import Rights
+
+TOPIC, DESCRIBE = ResourceType.TOPIC, Operation.DESCRIBE
+
+
+def filtered(answer: Message, rights: Rights) -> Message | None:
+    """Return the answer that the client gets, or None if it gets none."""
+    match answer:
+        case Consumed():
+            return replace(answer, partitions=[_readable(each, rights) for each in answer.partitions])
+        case Leadership():
+            return _leadership(answer, rights)
+        case Described():
+            return _description(answer, rights)
+        case OffsetsFetched():
+            visible = [each for each in answer.offsets if rights.may_on_topic_id(DESCRIBE, each.partition.topic)]
+            return replace(answer, offsets=visible)
+        case GroupsListed() if not rights.may_on_cluster(DESCRIBE):
+            groups = [each for each in answer.groups if rights.may(DESCRIBE, ResourceType.GROUP, each.group)]
+            return replace(answer, groups=groups)
+        case GroupDescribed(description=GroupDescription() as group):
+            return replace(answer, description=_group(group, rights))
+        case EventsFetched() if not rights.may_on_cluster(DESCRIBE):
+            return None
+        case _:
+            return answer
+
+
+def _readable(answer: ConsumedPartition, rights: Rights) -> ConsumedPartition:
+    if answer.error is not ErrorCode.NONE or rights.may_on_topic_id(Operation.READ, answer.partition.topic):
+        return answer
+    return ConsumedPartition(answer.partition, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+
+
+def _leadership(answer: Leadership, rights: Rights) -> Leadership:
+    """Users get no broadcasts: these name all topics, and an open subscription cannot be ended."""
+    topics = [each for each in answer.topics if each.name == GROUP_OFFSETS or rights.may(DESCRIBE, TOPIC, each.name)]
+    ids = {topic.id for topic in topics}
+    leaders = [leader for leader in answer.leaders if leader.partition.topic in ids]
+    return replace(answer, topics=topics, leaders=leaders, broadcasts=[])
+
+
+def _description(answer: Described, rights: Rights) -> Described:
+    topics = [
+        topic if rights.may(Operation.DESCRIBE_CONFIGS, TOPIC, topic.name) else replace(topic, configs={})
+        for topic in answer.topics
+        if rights.may(DESCRIBE, TOPIC, topic.name)
+    ]
+    return replace(answer, topics=topics)
+
+
+def _group(group: GroupDescription, rights: Rights) -> GroupDescription:
+    def visible(partitions: list[TopicPartitions]) -> list[TopicPartitions]:
+        return [each for each in partitions if rights.may_on_topic_id(DESCRIBE, each.topic)]
+
+    members = [
+        replace(
+            member,
+            topics=[name for name in member.topics if rights.may(DESCRIBE, TOPIC, name)],
+            assigned=visible(member.assigned),
+            target=visible(member.target),
+        )
+        for member in group.members
+    ]
+    return replace(group, members=members)

@@ -1,0 +1,279 @@
+"""One rule for each message that a client may send. The operations are those of Kafka's API with the same purpose.
+
+A rule returns what the gate delivers and what it answers, or raises NotAllowed for the general answer `Denied`. If a
+request names several partitions and one is refused, the others are not served either, and the client asks for them
+again. Only `Produce` is split, because a producer may go on writing to a refused topic.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple, TypeVar
+
+from msgspec.structs import replace
+
+from ..errors import ErrorCode
+from ..kernel import Message
+from ..messages import admin, classic_groups, group_admin, offsets, security
+from ..messages.acls import Operation, ResourceType
+from ..messages.consume import Consume, Consumed, ConsumedPartition, FindOffsets, FoundOffset, OffsetsFound
+from ..messages.coordinators import CoordinatorKind, CoordinatorPlace, CoordinatorsFound, FindCoordinator
+from ..messages.delete_records import DeletedPartition, DeleteRecords, RecordsDeleted
+from ..messages.describe_cluster import Describe
+from ..messages.envelope import Partition, Reborn
+from ..messages.epoch_ends import EpochEndsFound, FindEpochEnds, FoundEpochEnd
+from ..messages.event_feed import FetchEvents
+from ..messages.groups import GroupHeartbeat, GroupHeartbeatDone, GroupReply, GroupRequest
+from ..messages.leadership import FetchLeadership, Leadership
+from ..messages.metrics import Measure
+from ..messages.produce import GiveProducerId, Produce, Produced, ProducedBatch, ProducerIdGiven
+from ..metadata.internal_topics import GROUP_OFFSETS
+from .rights import NotAllowed, Rights
+
+TOPIC, GROUP = ResourceType.TOPIC, ResourceType.GROUP
+AGAIN = ErrorCode.OFFSET_NOT_AVAILABLE  # clients repeat the request after a pause, at the same broker
+
+K = TypeVar("K")
+
+
+class Verdict(NamedTuple):
+    deliver: Message | None = None
+    answer: Message | None = None
+
+
+Rule = Callable[[Any, Rights], Verdict]
+
+
+def _refused(keys: Iterable[K], need: Callable[[K], None]) -> dict[K, NotAllowed]:
+    found = {}
+    for key in dict.fromkeys(keys):
+        try:
+            need(key)
+        except NotAllowed as refusal:
+            found[key] = refusal
+    return found
+
+
+def _partition_errors(partitions: list[Partition], operation: Operation, rights: Rights) -> list[ErrorCode]:
+    """Return an error for each partition if one of them is refused, otherwise an empty list."""
+    refused = _refused((each.topic for each in partitions), lambda topic: rights.need_on_topic_id(operation, topic))
+    return [refused[each.topic].error if each.topic in refused else AGAIN for each in partitions] if refused else []
+
+
+# --- Records
+
+
+def _produce(request: Produce, rights: Rights) -> Verdict:
+    topics = (batch.partition.topic for batch in request.batches)
+    refused = _refused(topics, lambda topic: rights.need_on_topic_id(Operation.WRITE, topic))
+    allowed = [batch for batch in request.batches if batch.partition.topic not in refused]
+    answers = [
+        ProducedBatch(batch.partition, refusal.error, reason=refusal.reason, refused=True)
+        for batch in request.batches
+        if (refusal := refused.get(batch.partition.topic))
+    ]
+    return Verdict(
+        replace(request, batches=allowed, untrusted=True) if allowed else None,
+        Produced(request.id, answers) if answers and request.acks else None,
+    )
+
+
+def _give_producer_id(request: GiveProducerId, rights: Rights) -> Verdict:
+    authorizer = rights.image.authorizer
+    writes = authorizer is not None and authorizer.allows_some(rights.identity, Operation.WRITE, TOPIC)
+    try:
+        rights.need_user()
+        if not writes:
+            rights.need_on_cluster(Operation.IDEMPOTENT_WRITE)
+    except NotAllowed as refusal:
+        return Verdict(answer=ProducerIdGiven(request.id, refusal.error))
+    return Verdict(request)
+
+
+def _of_partitions(operation: Operation, field: str, answer: type[Message], item: Callable[..., object]) -> Rule:
+    """Return the rule for a request that lists partitions in this field, and whose answer has an item for each."""
+
+    def rule(request: Consume | FindOffsets | FindEpochEnds | DeleteRecords, rights: Rights) -> Verdict:
+        partitions = [each.partition for each in getattr(request, field)]
+        if errors := _partition_errors(partitions, operation, rights):
+            return Verdict(answer=answer(request.id, list(map(item, partitions, errors))))
+        return Verdict(request)
+
+    return rule
+
+
+# --- Metadata
+
+
+def _fetch_leadership(request: FetchLeadership, rights: Rights) -> Verdict:
+    try:
+        rights.need_user()
+    except NotAllowed as refusal:
+        return Verdict(answer=Leadership(request.id, refusal.error, denied={"": refusal.reason}))
+    names = [name for name in request.topics or () if name != GROUP_OFFSETS]  # members find their coordinator by it
+    refused = _refused(names, lambda name: rights.need(Operation.DESCRIBE, TOPIC, name))
+    if not refused:
+        return Verdict(request)
+    reasons = {name: refusal.reason for name, refusal in refused.items()}
+    return Verdict(request, Leadership(request.id, ErrorCode.TOPIC_AUTHORIZATION_FAILED, denied=reasons))
+
+
+def _describe(request: Describe, rights: Rights) -> Verdict:
+    rights.need_user()
+    for name in request.names or ():
+        rights.need(Operation.DESCRIBE, TOPIC, name)
+    return Verdict(request)
+
+
+def _for_each_user(request: Message, rights: Rights) -> Verdict:
+    """The answer is filtered, or there is none."""
+    rights.need_user()
+    return Verdict(request)
+
+
+# --- Administration
+
+
+def _on_cluster(operation: Operation) -> Rule:
+    def rule(request: Message, rights: Rights) -> Verdict:
+        rights.need_on_cluster(operation)
+        return Verdict(request)
+
+    return rule
+
+
+def _create_topic(request: admin.CreateTopic, rights: Rights) -> Verdict:
+    if not rights.may_on_cluster(Operation.CREATE):
+        rights.need(Operation.CREATE, TOPIC, request.name)
+    return Verdict(request)
+
+
+def _delete_topics(request: admin.DeleteTopic | admin.DeleteTopics, rights: Rights) -> Verdict:
+    if rights.may_on_cluster(Operation.DELETE):
+        return Verdict(request)
+    if isinstance(request, admin.DeleteTopics):
+        rights.need_user()
+        for topic_id in request.topics:
+            rights.need_on_topic_id(Operation.DELETE, topic_id)
+    elif request.topic_id and not request.name:
+        rights.need_on_topic_id(Operation.DELETE, request.topic_id)
+    else:
+        rights.need(Operation.DELETE, TOPIC, request.name)
+    return Verdict(request)
+
+
+def _create_partitions(request: admin.CreatePartitions, rights: Rights) -> Verdict:
+    rights.need(Operation.ALTER, TOPIC, request.name)
+    return Verdict(request)
+
+
+def _configs(request: admin.AlterConfigs | admin.DescribeConfigs, rights: Rights) -> Verdict:
+    alters = isinstance(request, admin.AlterConfigs)
+    operation = Operation.ALTER_CONFIGS if alters else Operation.DESCRIBE_CONFIGS
+    rights.need_user()
+    for resource in [request] if isinstance(request, admin.AlterConfigs) else request.resources:
+        if resource.kind == "topic":
+            rights.need(operation, TOPIC, resource.name)
+        else:
+            rights.need_on_cluster(operation)
+    return Verdict(request)
+
+
+# --- Groups
+
+
+def _find_coordinator(request: FindCoordinator, rights: Rights) -> Verdict:
+    kind = GROUP if request.kind is CoordinatorKind.GROUP else ResourceType.TRANSACTIONAL_ID
+    refused = _refused(request.keys, lambda key: rights.need(Operation.DESCRIBE, kind, key))
+    if request.keys and not refused:
+        return Verdict(request)
+    places = [
+        CoordinatorPlace(key, refusal.error, reason=refusal.reason)
+        if (refusal := refused.get(key))
+        else CoordinatorPlace(key, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+        for key in request.keys
+    ]
+    return Verdict(answer=CoordinatorsFound(request.id, places))
+
+
+def _on_group(operation: Operation, answer: type[GroupReply], on_topics: Operation | None = None) -> Rule:
+    """Return the rule for a request about a group. `on_topics` is needed for the partitions that the request names."""
+
+    def rule(request: GroupRequest, rights: Rights) -> Verdict:
+        try:
+            rights.need(operation, GROUP, request.group)
+            if on_topics is not None:
+                for topic_id in dict.fromkeys(partition.topic for partition in _partitions_of(request)):
+                    rights.need_on_topic_id(on_topics, topic_id)
+        except NotAllowed as refusal:
+            return Verdict(answer=answer(request.id, refusal.error, refusal.reason))
+        return Verdict(request)
+
+    return rule
+
+
+def _partitions_of(request: GroupRequest) -> Iterable[Partition]:
+    if isinstance(request, offsets.CommitOffsets):
+        return (offset.partition for offset in request.offsets)
+    assert isinstance(request, offsets.FetchOffsets | offsets.DeleteOffsets), "no other request names partitions"
+    return request.partitions or ()
+
+
+def _heartbeat(request: GroupHeartbeat, rights: Rights) -> Verdict:
+    try:
+        rights.need(Operation.READ, GROUP, request.group)
+        for name in request.topics or ():
+            rights.need(Operation.DESCRIBE, TOPIC, name)
+    except NotAllowed as refusal:
+        answer = GroupHeartbeatDone(request.id, refusal.error, refusal.reason, request.member)
+        return Verdict(answer=replace(answer, sequence=request.sequence))
+    return Verdict(request)
+
+
+RULES: dict[type[Message], Rule] = {
+    Produce: _produce,
+    GiveProducerId: _give_producer_id,
+    Consume: _of_partitions(Operation.READ, "partitions", Consumed, ConsumedPartition),
+    FindOffsets: _of_partitions(Operation.DESCRIBE, "queries", OffsetsFound, FoundOffset),
+    FindEpochEnds: _of_partitions(Operation.DESCRIBE, "queries", EpochEndsFound, FoundEpochEnd),
+    DeleteRecords: _of_partitions(Operation.DELETE, "partitions", RecordsDeleted, DeletedPartition),
+    FetchLeadership: _fetch_leadership,
+    Describe: _describe,
+    Reborn: lambda request, rights: Verdict(),  # it is an answer to a request, and nodes ask no client
+    FetchEvents: _on_cluster(Operation.DESCRIBE),
+    Measure: _on_cluster(Operation.DESCRIBE),
+    admin.CreateTopic: _create_topic,
+    admin.DeleteTopic: _delete_topics,
+    admin.DeleteTopics: _delete_topics,
+    admin.CreatePartitions: _create_partitions,
+    admin.AlterConfigs: _configs,
+    admin.DescribeConfigs: _configs,
+    admin.DescribeLogs: _on_cluster(Operation.DESCRIBE),
+    admin.ListReassignments: _on_cluster(Operation.DESCRIBE),
+    admin.Reassign: _on_cluster(Operation.ALTER),
+    admin.ElectLeaders: _on_cluster(Operation.ALTER),
+    admin.DrainBroker: _on_cluster(Operation.ALTER),
+    admin.RemoveBroker: _on_cluster(Operation.ALTER),
+    admin.RaiseLevel: _on_cluster(Operation.ALTER),
+    security.AlterUser: _on_cluster(Operation.ALTER),
+    security.DeleteUser: _on_cluster(Operation.ALTER),
+    security.ListUsers: _on_cluster(Operation.DESCRIBE),
+    security.CreateAcls: _on_cluster(Operation.ALTER),
+    security.DeleteAcls: _on_cluster(Operation.ALTER),
+    security.ListAcls: _on_cluster(Operation.DESCRIBE),
+    security.ExplainAccess: _on_cluster(Operation.DESCRIBE),
+    security.AlterQuota: _on_cluster(Operation.ALTER_CONFIGS),
+    security.ListQuotas: _on_cluster(Operation.DESCRIBE_CONFIGS),
+    FindCoordinator: _find_coordinator,
+    GroupHeartbeat: _heartbeat,
+    classic_groups.JoinGroup: _on_group(Operation.READ, classic_groups.GroupJoined),
+    classic_groups.SyncGroup: _on_group(Operation.READ, classic_groups.GroupSynced),
+    classic_groups.ClassicHeartbeat: _on_group(Operation.READ, classic_groups.ClassicHeartbeatDone),
+    classic_groups.LeaveGroup: _on_group(Operation.READ, classic_groups.GroupLeft),
+    offsets.CommitOffsets: _on_group(Operation.READ, offsets.OffsetsCommitted, Operation.READ),
+    offsets.FetchOffsets: _on_group(Operation.DESCRIBE, offsets.OffsetsFetched, Operation.DESCRIBE),
+    offsets.DeleteOffsets: _on_group(Operation.DELETE, offsets.OffsetsDeleted, Operation.READ),
+    group_admin.DescribeGroup: _on_group(Operation.DESCRIBE, group_admin.GroupDescribed),
+    group_admin.DeleteGroup: _on_group(Operation.DELETE, group_admin.GroupDeleted),
+    group_admin.ListGroups: _for_each_user,
+}
