@@ -24,11 +24,10 @@ NOTES = {
     "FindCoordinator": "groups only",
     "UpdateFeatures": "the only feature is `barnabas.level`, the [cluster level](running.md#upgrade)",
     "DescribeGroups": "classic groups only, as in Kafka 4",
-    **dict.fromkeys(
-        ("DescribeAcls", "CreateAcls", "DeleteAcls"), "SECURITY_DISABLED, as in Kafka without an authorizer"
-    ),
+    **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), "SECURITY_DISABLED without an authorizer"),
+    "AlterClientQuotas": "of users and client ids",
     **dict.fromkeys(("SaslHandshake", "SaslAuthenticate"), "ILLEGAL_SASL_STATE, as at Kafka's PLAINTEXT listeners"),
-    **dict.fromkeys(("DescribeClientQuotas", "DescribeUserScramCredentials", "ListTransactions"), "there are none"),
+    "ListTransactions": "there are none",
 }
 
 

@@ -197,7 +197,7 @@ def create_acls(image: MetadataImage, request: CreateAcls) -> AdminResult:
 
 def delete_acls(image: MetadataImage, request: DeleteAcls) -> AdminResult:
     _need_authorizer(image)
-    acls, filters = image.security.acls, set(request.filters)
+    acls, filters = image.security.acls, request.filters
     _refuse_more("filters in one request", len(filters), MAX_PER_REQUEST)
     _refuse_more("comparisons of filters with ACLs", sum(map(acls.searched_for, filters)), MAX_COMPARISONS)
     removed = sorted({acl for wanted in filters for acl in acls.matching(wanted)})
@@ -239,10 +239,10 @@ def alter_quota(image: MetadataImage, request: AlterQuota) -> AdminResult:
 
 
 def _check_limit(name: str, limit: float | None) -> None:
+    if limit is None:  # Kafka's tools may remove a quota that this cluster does not have
+        return
     if name not in QUOTA_NAMES:
         reason = f"There is no quota {name!r:.100}, expected one of: {', '.join(QUOTA_NAMES)}."
-    elif limit is None:
-        return
     elif not 0 < limit < math.inf:
         reason = f"{name} is {limit}, expected a number above 0."
     elif name != REQUEST_PERCENTAGE and (limit != int(limit) or limit >= 1 << 63):

@@ -22,6 +22,7 @@ from pathlib import Path
 import cluster_cases
 import group_cases
 import record_cases
+import security_cases
 import topic_cases
 from answers import Answers, comparable, differences, load, save
 from msgspec.structs import replace
@@ -39,7 +40,7 @@ from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
 
 NOT_COORDINATOR = 16
 HERE = Path(__file__).resolve().parent
-CASES = vars(cluster_cases) | vars(group_cases) | vars(record_cases) | vars(topic_cases)
+CASES = vars(cluster_cases) | vars(group_cases) | vars(record_cases) | vars(security_cases) | vars(topic_cases)
 
 
 def offsets_partitions() -> int:

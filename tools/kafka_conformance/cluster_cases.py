@@ -1,4 +1,4 @@
-"""Requests about the cluster, configs and security. Each function has the name of its API."""
+"""Requests about the cluster, configs and logins. Each function has the name of its API."""
 
 # ruff: noqa: C408  # the fields of requests read best as keywords
 
@@ -6,7 +6,6 @@ from scene import EMPTY, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
 
 TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
 DELETE, APPEND = 1, 2
-READ = ALLOW = 3
 
 
 def api_versions(scene: Scene, version: int) -> Cases:
@@ -95,43 +94,6 @@ def list_config_resources(scene: Scene, version: int) -> Cases:
     for case, kinds in ((VALID, [TOPIC, BROKER]), (UNKNOWN, [99]), (EMPTY, []), (WRONG, [TOPIC, -1])):
         yield case, dict(resource_types=kinds)
     yield "not configured", dict(resource_types=[CLIENT_METRICS, GROUP])
-
-
-def describe_acls(scene: Scene, version: int) -> Cases:
-    acl = dict(resource_type_filter=TOPIC, principal_filter=None, operation=READ, permission_type=ALLOW)
-    yield from ((case, acl | dict(resource_name_filter=name)) for case, name in scene.names(scene.topic))
-    yield WRONG, acl | dict(principal_filter="no type")
-
-
-def delete_acls(scene: Scene, version: int) -> Cases:
-    yield from ((case, dict(filters=[acl])) for case, acl in describe_acls(scene, version))
-
-
-def create_acls(scene: Scene, version: int) -> Cases:
-    acl = dict(resource_type=TOPIC, principal="User:ada", host="*", operation=READ, permission_type=ALLOW)
-    yield from ((case, dict(creations=[acl | dict(resource_name=name)])) for case, name in scene.names(scene.topic))
-    yield WRONG, dict(creations=[acl | dict(resource_name=scene.topic, principal="no type")])
-
-
-def describe_client_quotas(scene: Scene, version: int) -> Cases:
-    def request(*entities: str, match_type: int = 0, match: str | None = "ada") -> Fields:
-        return dict(components=[dict(entity_type=entity, match_type=match_type, match=match) for entity in entities])
-
-    yield from ((case, request(name)) for case, name in scene.names("user"))
-    yield WRONG, request("user", match_type=9)
-    yield "all", request()
-    yield "defaults", request("user", "client-id", match_type=1, match=None)
-    yield "default with a name", request("user", match_type=1)
-    yield "exact without a name", request("user", match=None)
-    yield "duplicate", request("user", "user")
-    yield "address and user", request("ip", "user")
-
-
-def describe_user_scram_credentials(scene: Scene, version: int) -> Cases:
-    yield VALID, dict(users=None)
-    yield UNKNOWN, dict(users=[dict(name="ada")])
-    yield EMPTY, dict(users=[dict(name="")])
-    yield WRONG, dict(users=[dict(name="ada")] * 2)
 
 
 def sasl_handshake(scene: Scene, version: int) -> Cases:

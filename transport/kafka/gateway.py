@@ -7,13 +7,18 @@ of each command names its request.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple
 
-from ...actors.clients.commands import ClientCommand, Failure
-from ...actors.kernel import Message
+from ...actors.clients.commands import AlterCluster, ClientCommand, Failure
+from ...actors.kernel import Incarnation, Message
+from ...actors.messages.admin import AclsDeleted, AdminDone, AdminRequest
 from .request_context import RequestContext
 
 GATEWAY = "gateway"
+
+SEEN_MS = 1_000
+"""How long a response waits until this broker's metadata has the change too. The client may ask this broker next."""
 
 
 class CommandOutcome(NamedTuple):
@@ -22,6 +27,13 @@ class CommandOutcome(NamedTuple):
     number: int  # the number of the command within its request
     failure: Failure | None = None
     answer: Message | None = None
+
+
+class Change(NamedTuple):
+    """A request to the controller, still without its id. `of` names the changed resource in error messages."""
+
+    of: str
+    request: Callable[[int, Incarnation], AdminRequest]
 
 
 class _Ticket(NamedTuple):
@@ -38,6 +50,16 @@ async def forward(context: RequestContext, make: Sequence[Callable[[object], Cli
         outcome = await context.answer(CommandOutcome)
         outcomes[outcome.number] = outcome
     return [outcomes[number] for number in range(len(make))]
+
+
+async def apply_changes(context: RequestContext, changes: Sequence[Change]) -> list[CommandOutcome]:
+    """Make changes whose Kafka request has no timeout, and wait until this broker has applied them. Tools describe a
+    resource right after its change, often at this broker.
+    """
+    outcomes = await forward(context, [partial(AlterCluster, of=of, request=request) for of, request in changes])
+    end = max((each.answer.offset for each in outcomes if isinstance(each.answer, AdminDone | AclsDeleted)), default=0)
+    await context.until(lambda: context.view.image.end >= end, SEEN_MS)
+    return outcomes
 
 
 class ForwardingCallbacks:

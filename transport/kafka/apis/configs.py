@@ -6,17 +6,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
 from functools import partial
 from itertools import accumulate
 
-from ....actors.clients.commands import AlterCluster, ClientCommand
 from ....actors.controller.configs import describe_configs as describe
 from ....actors.controller.configs import fixed_at_start
 from ....actors.controller.topics import name_problem
 from ....actors.errors import ErrorCode
 from ....actors.messages.admin import (
-    AdminDone,
     AlterConfigs,
     ConfigChange,
     ConfigEntry,
@@ -27,7 +24,7 @@ from ....actors.messages.admin import (
     DescribeConfigs,
 )
 from ....actors.metadata.broker_config_table import TABLE
-from ..gateway import CommandOutcome, forward
+from ..gateway import Change, CommandOutcome, apply_changes
 from ..messages import alter_configs as old
 from ..messages import incremental_alter_configs as new
 from ..messages.alter_configs import AlterConfigsRequest, AlterConfigsResponse
@@ -41,10 +38,7 @@ from ..messages.describe_configs import (
 )
 from ..messages.incremental_alter_configs import IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse
 from ..request_context import RequestContext
-from .topics import SEEN_MS, for_kafka_clients, kafka_error
-
-TIMEOUT_MS = 30_000
-"""The timeout of these requests, which have no timeout field."""
+from .topics import for_kafka_clients, kafka_result
 
 MAX_DESCRIBED_BROKERS = 1_000  # each has hundreds of configs, so a small request could fill the memory
 
@@ -192,15 +186,12 @@ async def _alter(
     for altered in changes:
         altered.repeated = times[altered.kind, altered.name] > 1
     asked = [altered for altered in changes if altered.refusal is None]
-    outcomes = await forward(context, [_command(altered, validate_only, replace) for altered in asked])
-    # Tools describe the configs right after the change, often at this broker.
-    end = max((each.answer.offset for each in outcomes if isinstance(each.answer, AdminDone)), default=0)
-    await context.until(lambda: context.view.image.end >= end, SEEN_MS)
+    outcomes = await apply_changes(context, [_command(altered, validate_only, replace) for altered in asked])
     outcome_by_resource = dict(zip(map(id, asked), outcomes, strict=True))
     return [altered.refusal or _outcome(altered, outcome_by_resource[id(altered)]) for altered in changes]
 
 
-def _command(altered: _ResourceChanges, validate_only: bool, replace: bool) -> Callable[[object], ClientCommand]:
+def _command(altered: _ResourceChanges, validate_only: bool, replace: bool) -> Change:
     request = partial(
         AlterConfigs,
         kind=KINDS[altered.kind],
@@ -209,14 +200,11 @@ def _command(altered: _ResourceChanges, validate_only: bool, replace: bool) -> C
         replace=replace,
         validate_only=validate_only,
     )
-    of = f"{KINDS[altered.kind]} {altered.name}"
-    return lambda token: AlterCluster(token, of, request, TIMEOUT_MS)
+    return Change(f"{KINDS[altered.kind]} {altered.name}", request)
 
 
 def _outcome(altered: _ResourceChanges, outcome: CommandOutcome) -> tuple[ErrorCode, str | None]:
-    if outcome.failure is None:
-        return ErrorCode.NONE, None
-    error, sentence = kafka_error(outcome.failure)
+    error, sentence = kafka_result(outcome)
     of_broker = KINDS[altered.kind] == "broker" and error is ErrorCode.INVALID_CONFIG
     return (ErrorCode.INVALID_REQUEST if of_broker else error), sentence  # Kafka has INVALID_CONFIG only for topics
 

@@ -7,10 +7,10 @@ from functools import partial
 from ....actors.clients.commands import AlterCluster
 from ....actors.errors import ErrorCode
 from ....actors.messages.admin import RaiseLevel
-from ..gateway import forward
+from ..gateway import SEEN_MS, forward
 from ..messages.update_features import UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse
 from ..request_context import RequestContext
-from .topics import SEEN_MS, kafka_error
+from .topics import kafka_error
 
 LEVEL_FEATURE = "barnabas.level"
 UPGRADE_TYPES = (1, 2, 3)  # upgrade, safe downgrade, unsafe downgrade; the last two also permit an upgrade

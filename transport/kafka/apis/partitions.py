@@ -45,7 +45,7 @@ from ..messages.list_partition_reassignments import (
     OngoingTopicReassignment,
 )
 from ..request_context import BROKER, RequestContext
-from .topics import NAMED_TWICE, kafka_error
+from .topics import NAMED_TWICE, kafka_error, kafka_result
 
 PREFERRED, UNCLEAN = 0, 1
 """The election types. An unclean election also allows replicas outside of the ISR as leaders."""
@@ -59,8 +59,7 @@ async def create_partitions(request: CreatePartitionsRequest, context: RequestCo
     growing = [topic for topic in request.topics if times[topic.name] == 1]
     outcomes = await forward(context, [partial(_create_partitions_command, topic, request) for topic in growing])
     for topic, outcome in zip(growing, outcomes, strict=True):
-        error, sentence = (ErrorCode.NONE, None) if outcome.failure is None else kafka_error(outcome.failure)
-        results.append(CreatePartitionsTopicResult(topic.name, error, sentence))
+        results.append(CreatePartitionsTopicResult(topic.name, *kafka_result(outcome)))
     return CreatePartitionsResponse(results=results)
 
 

@@ -15,7 +15,7 @@ from ....actors.messages.admin import AdminDone, ConfigEntry, ConfigSource, Crea
 from ....actors.messages.envelope import TopicId
 from ....actors.metadata.broker_configs import DELETE_TOPICS
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
-from ..gateway import CommandOutcome, forward
+from ..gateway import SEEN_MS, CommandOutcome, forward
 from ..messages.create_topics import (
     CreatableTopic,
     CreatableTopicConfigs,
@@ -27,11 +27,6 @@ from ..messages.delete_topics import DeletableTopicResult, DeleteTopicsRequest, 
 from ..metadata_view import MetadataView, uuid_of
 from ..request_context import RequestContext
 from ..wire import NO_UUID
-
-SEEN_MS = 1_000
-"""How long a response waits until this broker's metadata has the change too. The client may ask this broker for the
-topic next.
-"""
 
 DELETED_AT_ONCE = 250
 """Topics in one decision of the controller. Each decision waits for a flush on a majority of the controllers."""
@@ -210,6 +205,11 @@ def _delete_all_command(topics: list[TopicId], timeout_ms: int, token: object) -
 
 def _delete_command(name: str, timeout_ms: int, token: object) -> ClientCommand:
     return AlterCluster(token, name, partial(DeleteTopic, name=name), max(timeout_ms, 0))
+
+
+def kafka_result(outcome: CommandOutcome) -> tuple[ErrorCode, str | None]:
+    """Return Kafka's error code and the message for a command that may have failed."""
+    return (ErrorCode.NONE, None) if outcome.failure is None else kafka_error(outcome.failure)
 
 
 def kafka_error(failure: Failure) -> tuple[ErrorCode, str]:

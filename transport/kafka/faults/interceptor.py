@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from copy import deepcopy
+
 from msgspec.structs import asdict, replace
 
 from ....actors.kernel import Millis
@@ -10,9 +13,13 @@ from ....storage.records.batch import HEADER_SIZE, parse_header
 from ...clock import wall_ns
 from ..codec import write_response
 from ..connection import Connection
+from ..messages.alter_configs import AlterConfigsRequest
+from ..messages.alter_user_scram_credentials import AlterUserScramCredentialsRequest
 from ..messages.fetch import FetchRequest
+from ..messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from ..messages.metadata import MetadataRequest
 from ..messages.produce import ProduceRequest
+from ..messages.sasl_authenticate import SaslAuthenticateRequest
 from ..metadata_view import MetadataView
 from ..request_context import Handler, Rejected, RequestContext
 from ..wire import Schema
@@ -22,6 +29,8 @@ from .request_log import Request, RequestLog
 from .rules import FaultRule, FaultRules
 
 FOR_EVER_MS = 2**31 - 1
+
+_SECRET_CONFIG = re.compile(r"(password|secret|secret\.key|jaas\.config|keystore\.key)$")
 
 
 class Interceptor:
@@ -140,7 +149,7 @@ class Interceptor:
             topics=list(dict.fromkeys(subject.topic for subject in named if subject.topic)),
             partitions=[(topic, index) for _, topic, index in named if topic and index is not None],
             fault=None if rule is None else rule.effect,
-            body=_without_records(request) if isinstance(request, ProduceRequest) else request,
+            body=_without_records(request) if isinstance(request, ProduceRequest) else _without_secrets(request),
         )
 
 
@@ -151,6 +160,22 @@ def _note_refused(rule: FaultRule, request: ProduceRequest, context: RequestCont
         for data in topic.partition_data:
             if data.records is not None and chooses(rule, Subject(None, topic.name, data.index)):
                 context.listener.refused.refused((topic.name, data.index), data.records, now)
+
+
+def _without_secrets(request: Schema) -> Schema:
+    match request:
+        case SaslAuthenticateRequest():
+            return replace(request, auth_bytes=b"")
+        case AlterUserScramCredentialsRequest():
+            blank = [replace(each, salt=b"", salted_password=b"") for each in request.upsertions]
+            return replace(request, upsertions=blank)
+        case AlterConfigsRequest() | IncrementalAlterConfigsRequest():
+            request = deepcopy(request)
+            for resource in request.resources:
+                for config in resource.configs:
+                    if config.value and _SECRET_CONFIG.search(config.name):
+                        config.value = ""
+    return request
 
 
 def _without_records(request: ProduceRequest) -> dict[str, object]:
