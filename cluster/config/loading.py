@@ -20,6 +20,7 @@ from msgspec.structs import replace
 from ...client.arguments import config_texts
 from ...client.user_text import expand_home
 from .addresses import Endpoint, parse_address
+from .listeners import complete_table
 from .rules import problems
 from .settings import (
     KAFKA_PORT,
@@ -181,6 +182,10 @@ def _add_hosts(node: object) -> None:
     if not isinstance(node, dict):
         return
     address = parse_address(str(node.get("address")))
+    host = "127.0.0.1" if address is None else address.host
+    listeners = node.get("listener")
+    for listener in listeners if isinstance(listeners, list) else ():
+        complete_table(listener, host)
     for key in ("address", "broadcast", "kafka", "http"):
         if re.fullmatch(r"[0-9]{1,5}", str(node.get(key))):
-            node[key] = f"{'127.0.0.1' if address is None else address.host}:{node[key]}"
+            node[key] = f"{host}:{node[key]}"

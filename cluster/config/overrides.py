@@ -10,13 +10,17 @@ from msgspec.structs import asdict, replace
 
 from .addresses import Endpoint
 from .broker_configs import FIELDS, applied
+from .listeners import complete_table
 from .loading import configs_as_text
 from .rules import problems
-from .settings import ClusterConfig, NodeConfig, Topic
+from .settings import ClusterConfig, Listener, NodeConfig, Topic
 from .toml_files import ConfigError, convert_table
 
 Topics = Mapping[str, int | Mapping[str, object]] | Sequence[str]
 """Names with their partitions or with a table of [[topic]], or texts of the form NAME[:PARTITIONS[:REPLICAS]]."""
+
+Listeners = Sequence[Mapping[str, object]]
+"""Tables with the keys of [[node.listener]]."""
 
 
 def with_broker_configs(config: ClusterConfig, configs: Mapping[str, object]) -> ClusterConfig:
@@ -57,6 +61,20 @@ def _topic_table(text: str) -> dict[str, object]:
         raise ConfigError(f"a topic is given as {text!r}, expected NAME, NAME:PARTITIONS or NAME:PARTITIONS:REPLICAS.")
     numbers = {"partitions": found[2], "replication": found[3]}
     return {"name": found[1], **{key: int(number) for key, number in numbers.items() if number}}
+
+
+def with_listeners(config: ClusterConfig, listeners: Listeners) -> ClusterConfig:
+    """Give each broker these listeners. One with the name of a listener that the broker has replaces that one."""
+    nodes = []
+    for node in config.nodes:
+        added = []
+        for given in listeners if node.is_broker else ():
+            table = dict(given)
+            complete_table(table, node.endpoint.host)
+            added.append(convert_table(table, Listener, "a listener"))
+        kept = (each for each in node.listeners if each.name not in {new.name for new in added})
+        nodes.append(replace(node, listeners=(*kept, *added)))
+    return _checked(replace(config, nodes=tuple(nodes)))
 
 
 def with_kafka_ports(config: ClusterConfig, first: int) -> ClusterConfig:

@@ -10,7 +10,6 @@ cluster must not listen where the nodes of the other cluster connect.
 """
 
 from collections.abc import Collection, Iterator
-from itertools import zip_longest
 
 from msgspec.structs import replace
 
@@ -29,10 +28,18 @@ def kept_ports(config: ClusterConfig, before: ClusterConfig | None) -> ClusterCo
 
 
 def _keep_ports(node: NodeConfig, before: NodeConfig) -> NodeConfig:
-    pairs = zip_longest(node.endpoints, before.endpoints[: len(node.endpoints)])
+    last = _by_purpose(before)
+    pairs = ((now, last.get(purpose)) for purpose, now in _by_purpose(node).items())
     return node.listening_at(
         then if then is not None and now.port == 0 and now.host == then.host else now for now, then in pairs
     )
+
+
+def _by_purpose(node: NodeConfig) -> dict[int | str, Endpoint]:
+    """Listeners may be added and removed between two starts, so their names identify them."""
+    names = [listener.name for listener in node.listeners]
+    purposes: list[int | str] = [*range(len(node.endpoints) - len(names)), *names]
+    return dict(zip(purposes, node.endpoints, strict=True))
 
 
 def chosen_ports(asked: ClusterConfig, before: ClusterConfig | None) -> ClusterConfig:

@@ -5,8 +5,11 @@ Each rule reads a decoded configuration and yields its problems: the key, and on
 """
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from .addresses import EXPECTED, Endpoint, parse_address
+from .listeners import with_defaults
+from .security_rules import security_problems
 from .settings import FREE_KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig, Workload
 from .toml_files import Problem
 from .toml_lines import KeyPath
@@ -18,6 +21,7 @@ def problems(config: ClusterConfig) -> Iterator[Problem]:
     yield from _addresses(config)
     yield from _identities(config)
     yield from _registry(config)
+    yield from security_problems(config)
     yield from _places(config)
     yield from _advertised(config)
     yield from _workloads(config)
@@ -34,6 +38,14 @@ def _addresses(config: ClusterConfig) -> Iterator[Problem]:
             if parse_address(address) is None:
                 expected = f'"{NO_KAFKA_PORT}", {EXPECTED}' if key == "kafka" else EXPECTED
                 yield Problem(("node", index, key), f'`{key}` in [[node]] is "{address}", expected {expected}')
+        for number, listener in enumerate(node.listeners):
+            for key, address in (
+                ("address", listener.address),
+                ("advertised", listener.advertised or listener.address),
+            ):
+                if address and parse_address(address) is None:
+                    text = f'`{key}` in [[node.listener]] is "{address}", expected {EXPECTED}'
+                    yield Problem(("node", index, "listener", number, key), text)
 
 
 def _identities(config: ClusterConfig) -> Iterator[Problem]:
@@ -73,26 +85,50 @@ def _registry(config: ClusterConfig) -> Iterator[Problem]:
             first = path
 
 
+class _Port(NamedTuple):
+    """An address at which a node listens."""
+
+    path: KeyPath
+    endpoint: Endpoint
+    for_clients: bool = False  # of Kafka or HTTP
+    told: bool = False  # clients learn another address
+    has_login: bool = False
+
+    @property
+    def words(self) -> str:
+        return f"{_key_in_table(self.path)} is {self.endpoint.plain if self.for_clients else self.endpoint}"
+
+
+def _key_in_table(path: KeyPath) -> str:
+    return f"`{path[-1]}` in [[node{'.listener' if 'listener' in path else ''}]]"
+
+
+def _ports(config: ClusterConfig, index: int) -> Iterator[_Port]:
+    node = config.nodes[index]
+    yield _Port(("node", index, "address"), node.endpoint)
+    yield _Port(("node", index, "broadcast"), node.broadcast_endpoint)
+    if node.kafka_endpoint is not None:
+        yield _Port(("node", index, "kafka"), node.kafka_endpoint, True, node.advertised is not None)
+    if node.http_endpoint is not None:
+        yield _Port(("node", index, "http"), node.http_endpoint, True, True)
+    for number, given in enumerate(node.listeners):
+        has_login = given.has_sasl or with_defaults(given, config.broker.given).client_auth == "required"
+        path = ("node", index, "listener", number, "address")
+        yield _Port(path, given.endpoint, True, bool(given.advertised), has_login)
+
+
 def _places(config: ClusterConfig) -> Iterator[Problem]:
     ports: dict[tuple[str, int], KeyPath] = {}
     directories: dict[str, KeyPath] = {}
     for index, node in enumerate(config.nodes):
-        endpoints = {"address": node.endpoint, "broadcast": node.broadcast_endpoint}
-        if node.kafka_endpoint is not None:
-            endpoints["kafka"] = node.kafka_endpoint
-        if node.http_endpoint is not None:
-            endpoints["http"] = node.http_endpoint
-        for key, endpoint in endpoints.items():
-            path: KeyPath = ("node", index, key)
-            shown = endpoint.plain if key in ("kafka", "http") else str(endpoint)
-            told = key == "http" or (key == "kafka" and node.advertised is not None)
-            yield from _reachability(path, shown, endpoint, config.cluster.insecure, told=told)
-            if endpoint.port != 0 and endpoint.place in ports:
-                text = f"`{key}` in [[node]] is {shown} as on line {{other}}, expected a different port"
-                yield Problem(path, text, ports[endpoint.place])
-            ports.setdefault(endpoint.place, path)
+        for port in _ports(config, index):
+            yield from _reachability(port, config.cluster.insecure or config.cluster.secure)
+            if port.endpoint.port != 0 and port.endpoint.place in ports:
+                text = f"{port.words} as on line {{other}}, expected a different port"
+                yield Problem(port.path, text, ports[port.endpoint.place])
+            ports.setdefault(port.endpoint.place, port.path)
         directory = str(config.data_of(node))
-        path = ("node", index, "data")
+        path: KeyPath = ("node", index, "data")
         if directory in directories:
             text = "`data` in [[node]] is the directory of the node on line {other}, expected a different directory"
             yield Problem(path, text, directories[directory])
@@ -108,45 +144,43 @@ def _advertised(config: ClusterConfig) -> Iterator[Problem]:
         if not node.is_broker and node.kafka not in (FREE_KAFKA_PORT, NO_KAFKA_PORT):
             text = '`kafka` in [[node]] is given to a node without a broker, expected "broker" among its `actors`'
             yield Problem(("node", index, "kafka"), text)
-        endpoint = None if node.advertised is None else parse_address(node.advertised)
-        if endpoint is None or node.kafka_endpoint is None:
-            continue
-        path: KeyPath = ("node", index, "advertised")
-        if endpoint.port == 0 or endpoint.is_wildcard:
-            text = f'`advertised` in [[node]] is "{node.advertised}", expected the HOST:PORT by which clients connect'
-            yield Problem(path, text)
-        if endpoint.place in places:
-            text = f"`advertised` in [[node]] is {endpoint.plain} as on line {{other}}, expected one for each broker"
-            yield Problem(path, text, places[endpoint.place])
-        places.setdefault(endpoint.place, path)
+        told: dict[KeyPath, str | None] = {("node", index, "advertised"): node.kafka_endpoint and node.advertised}
+        for number, listener in enumerate(node.listeners):
+            told["node", index, "listener", number, "advertised"] = listener.advertised
+        for path, address in told.items():
+            if (endpoint := parse_address(address or "")) is None:
+                continue
+            if endpoint.port == 0 or endpoint.is_wildcard:
+                text = f'{_key_in_table(path)} is "{address}", expected the HOST:PORT by which clients connect'
+                yield Problem(path, text)
+            if endpoint.place in places:
+                text = f"{_key_in_table(path)} is {endpoint.plain} as on line {{other}}, expected one for each broker"
+                yield Problem(path, text, places[endpoint.place])
+            places.setdefault(endpoint.place, path)
 
 
-def _reachability(path: KeyPath, shown: str, endpoint: Endpoint, insecure: bool, *, told: bool) -> Iterator[Problem]:
-    """Check an address that other machines may reach. `told` means that clients learn another address."""
-    key = path[-1]
-    if endpoint.is_loopback:
+def _reachability(port: _Port, may_be_reached: bool) -> Iterator[Problem]:
+    """Check an address that other machines may reach."""
+    if port.endpoint.is_loopback:
         return
-    if not insecure:
+    if not may_be_reached and not port.has_login:
         yield Problem(
-            path,
-            f"`{key}` in [[node]] is {shown}, which other machines may reach without a password; expected a "
-            "loopback address such as 127.0.0.1, or `insecure = true` in [cluster]",
+            port.path,
+            f"{port.words}, which other machines may reach without a password; expected a loopback address such as "
+            "127.0.0.1, or `secure = true` or `insecure = true` in [cluster]",
         )
-    if endpoint.is_wildcard and not told:
+    if port.endpoint.is_wildcard and not port.told:
         yield Problem(
-            path,
-            f"`{key}` in [[node]] is {shown}, to which no client can connect; expected "
+            port.path,
+            f"{port.words}, to which no client can connect; expected "
             + (
                 "an `advertised` one for clients"
-                if key == "kafka"
+                if port.for_clients
                 else "the address by which the other nodes reach this one"
             ),
         )
-    if endpoint.port == 0:
-        yield Problem(
-            path,
-            f"`{key}` in [[node]] is {shown}, expected a port from 1 to 65535, because other machines must know it",
-        )
+    if port.endpoint.port == 0:
+        yield Problem(port.path, f"{port.words}, expected a port from 1 to 65535, because other machines must know it")
 
 
 def _workloads(config: ClusterConfig) -> Iterator[Problem]:

@@ -33,6 +33,9 @@ LinkKind = Literal["direct", "proxied"]
 Faults = Literal["refused", "allowed"]
 Like = Literal["barnabas", "kafka"]
 Level = Literal["newest", 1, 2]
+SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
+Mechanism = Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
+ClientAuth = Literal["none", "requested", "required"]
 
 Flag = Annotated[bool, Meta(description="true or false")]
 Text = Annotated[str, Meta(min_length=1, description="a string that is not empty")]
@@ -74,6 +77,9 @@ Rate = Annotated[float, Meta(gt=0, le=1e9, description="a number of records a se
 Seconds = Annotated[float, Meta(gt=0, le=1e9, description="a number of seconds above 0")]
 Whole = Annotated[int, Meta(ge=0, le=2**63 - 1, description="a whole number, at least 0")]
 Acks = Literal["all", 0, 1]
+SECRET = {"secret": True}  # no error message shows such a value
+Secret = Annotated[str, Meta(min_length=1, description="a string that is not empty", extra=SECRET)]
+Passwords = Annotated[dict[Text, Secret], Meta(description='a table such as { alice = "a password" }', extra=SECRET)]
 
 
 def dotted(name: str) -> str:
@@ -167,7 +173,52 @@ class Workload(Struct, frozen=True, forbid_unknown_fields=True):
     group: GroupName | None = None  # consumer; None means that it reads all partitions from the beginning
 
 
-class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
+class Listener(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """[[node.listener]]: a port of a broker for Kafka clients. `listeners.with_defaults` fills in the open values.
+
+    `certificate`, `key` and `ca` are paths of files in PEM or PKCS12, or text in PEM.
+    """
+
+    name: Name = "PLAINTEXT"  # clients learn the listeners with the same name; if the file has none, the protocol
+    address: Text = FREE_KAFKA_PORT  # HOST:PORT; port 0 means a free port
+    advertised: Text = ""  # empty means `address`
+    protocol: SecurityProtocol = "PLAINTEXT"
+    # TLS
+    certificate: Secret | None = None  # with its chain; None means that of a secure cluster
+    key: Secret | None = None  # None: `certificate` has the key too
+    key_password: Secret | None = None  # of the key or of its PKCS12 file; None: there is none, or it is in a file
+    key_password_file: Text | None = None
+    ca: Secret | None = None  # the authorities that sign the certificates of clients
+    ca_password: Secret | None = None  # of a PKCS12 file
+    ca_password_file: Text | None = None
+    client_auth: ClientAuth | None = None  # None means ssl.client.auth
+    principal_rules: Text | None = None  # None means ssl.principal.mapping.rules
+    # SASL
+    mechanisms: tuple[Mechanism, ...] = ()  # empty means sasl.enabled.mechanisms, or else all that can work
+    users: Passwords = {}  # for PLAIN, beside the users in the metadata
+    users_file: Text | None = None  # a JAAS file with more of them
+    jwks: Text | None = None  # for OAUTHBEARER: the file with the keys that sign tokens
+    audience: tuple[Text, ...] = ()  # a token must have one of them
+    issuer: Text | None = None
+    reauth_ms: Whole | None = None  # None means connections.max.reauth.ms
+
+    def __repr__(self) -> str:
+        return f"Listener({self.name!r}, {self.address!r}, {self.advertised!r}, {self.protocol!r})"  # without secrets
+
+    @property
+    def has_tls(self) -> bool:
+        return self.protocol in ("SSL", "SASL_SSL")
+
+    @property
+    def has_sasl(self) -> bool:
+        return self.protocol in ("SASL_PLAINTEXT", "SASL_SSL")
+
+    @property
+    def endpoint(self) -> Endpoint:
+        return _endpoint(self.address)
+
+
+class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"listeners": "listener"}):
     """[[node]]: one process. Its actors crash together."""
 
     id: NodeId
@@ -181,6 +232,7 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
     restart: Restart | None = None  # None means the value in [cluster]
     workload: Workload | None = None  # of a producer or consumer; None means the defaults
     http: Text = FREE_KAFKA_PORT  # HOST:PORT for the clients of a schema registry; port 0 means a free port
+    listeners: tuple[Listener, ...] = ()  # for Kafka clients, beside the one at `kafka`
 
     @property
     def is_client(self) -> bool:
@@ -213,7 +265,7 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def kafka_endpoint(self) -> Endpoint | None:
-        """The address for Kafka clients, or None if this node does not serve them."""
+        """The address in `kafka`, or None if this node has no listener there."""
         return _endpoint(self.kafka) if self.is_broker and self.kafka != NO_KAFKA_PORT else None
 
     @property
@@ -225,18 +277,23 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True):
     def endpoints(self) -> tuple[Endpoint, ...]:
         """All addresses at which this node listens: for nodes and clients, for its broadcast, and for Kafka or HTTP."""
         third = self.kafka_endpoint or self.http_endpoint
-        return (self.endpoint, self.broadcast_endpoint, *(() if third is None else (third,)))
+        further = (listener.endpoint for listener in self.listeners)
+        return (self.endpoint, self.broadcast_endpoint, *(() if third is None else (third,)), *further)
 
     def listening_at(self, endpoints: Iterable[Endpoint]) -> "NodeConfig":
         """Return the same node with other `endpoints`, in the order of the property."""
-        address, broadcast, *third = endpoints
-        plain = {"http" if self.is_registry else "kafka": endpoint.plain for endpoint in third}
-        return replace(self, address=str(address), broadcast=str(broadcast), **plain)
+        address, broadcast, *rest = endpoints
+        count = len(rest) - len(self.listeners)
+        plain = {"http" if self.is_registry else "kafka": endpoint.plain for endpoint in rest[:count]}
+        listeners = (replace(each, address=at.plain) for each, at in zip(self.listeners, rest[count:], strict=True))
+        return replace(self, address=str(address), broadcast=str(broadcast), listeners=tuple(listeners), **plain)
 
     @property
     def kafka_advertised(self) -> str | None:
-        """HOST:PORT at which Kafka clients reach this broker, or None if it does not serve them."""
-        return None if self.kafka_endpoint is None else self.advertised or self.kafka_endpoint.plain
+        """HOST:PORT at which Kafka clients reach the first listener of this broker, or None if it has none."""
+        if self.kafka_endpoint is not None:
+            return self.advertised or self.kafka_endpoint.plain
+        return next((listener.advertised or listener.address for listener in self.listeners), None)
 
 
 class Topic(Struct, frozen=True, forbid_unknown_fields=True):

@@ -81,7 +81,7 @@ def _table(raw: object, kind: type[msgspec.Struct], path: KeyPath, where: str) -
         key = field.encode_name
         table = next(filter(_is_table, (field.type, *get_args(field.type))), None)
         if table is not None and get_origin(field.type) in (list, tuple):
-            yield from _tables(raw.get(key, []), table, key, required=field.required)
+            yield from _tables(raw.get(key, []), table, (*path, key), required=field.required)
         elif table is not None and key in raw:
             name = ".".join(part for part in (*path, key) if isinstance(part, str))
             yield from _table(raw[key], table, (*path, key), f"[{name}]")
@@ -91,14 +91,15 @@ def _table(raw: object, kind: type[msgspec.Struct], path: KeyPath, where: str) -
             yield Problem(path, f"{where} has no `{key}`, expected {expected_value(field.type)}")
 
 
-def _tables(raw: object, kind: type[msgspec.Struct], key: str, *, required: bool) -> Iterator[Problem]:
+def _tables(raw: object, kind: type[msgspec.Struct], path: KeyPath, *, required: bool) -> Iterator[Problem]:
+    name = ".".join(part for part in path if isinstance(part, str))
     if not isinstance(raw, list):
-        yield Problem((key,), f"`{key}` is not an array of tables, expected [[{key}]] with two brackets")
+        yield Problem(path, f"`{path[-1]}` is not an array of tables, expected [[{name}]] with two brackets")
         return
     if required and not raw:
-        yield Problem((key,), f"there is no [[{key}]], expected at least one")
+        yield Problem(path, f"there is no [[{name}]], expected at least one")
     for index, table in enumerate(raw):
-        yield from _table(table, kind, (key, index), f"[[{key}]]")
+        yield from _table(table, kind, (*path, index), f"[[{name}]]")
 
 
 def _unknown_keys(raw: dict[str, object], kind: type[msgspec.Struct], path: KeyPath, where: str) -> Iterator[Problem]:
@@ -114,8 +115,12 @@ def _value(value: object, field: FieldInfo, path: KeyPath, where: str) -> Iterat
     try:
         msgspec.convert(value, type=field.type)
     except msgspec.ValidationError:
-        text = f"`{field.encode_name}` in {where} is {_shown(value)}, expected {expected_value(field.type)}"
-        yield Problem(path, text)
+        shown = "not valid" if _is_secret(field.type) else _shown(value)
+        yield Problem(path, f"`{field.encode_name}` in {where} is {shown}, expected {expected_value(field.type)}")
+
+
+def _is_secret(kind: object) -> bool:
+    return "secret" in (kind.extra or {}) if isinstance(kind, msgspec.Meta) else any(map(_is_secret, get_args(kind)))
 
 
 def expected_value(kind: object) -> str:

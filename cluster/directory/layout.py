@@ -8,15 +8,17 @@ creates and checks the directories.
 
 from collections.abc import Collection
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from ...storage.disk.full_sync import full_sync
 from ..config.link_ports import LinkPorts
+from ..config.listeners import listeners_of
 from ..config.ports import asked_again
 from ..config.settings import ClusterConfig, Level, Like, NodeConfig, Topic
+from ..config.settings import Listener as Listener  # release 0.2.0 defines it here
+from .listener_secrets import path_of, store_secrets, with_secrets
 
 RUNTIME_FILE = "cluster.json"
 LOG_FILE = "node.log"
@@ -38,14 +40,6 @@ class PortsTaken(ClusterRefused):
     """Another program has taken a port that was free a moment ago. The cluster file does not ask for this port, so the
     caller can choose another one.
     """
-
-
-class Listener(NamedTuple):
-    """A port of a broker for Kafka clients. Both addresses are "HOST:PORT"."""
-
-    name: str
-    address: str
-    advertised: str
 
 
 class FormattedCluster(msgspec.Struct, frozen=True):
@@ -94,9 +88,17 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         return self.here is None or node in self.here
 
     def listeners_of(self, node: NodeConfig) -> tuple[Listener, ...]:
-        """Return the node's listeners. PLAINTEXT is Kafka's name for one without encryption and authentication."""
-        advertised = node.kafka_advertised
-        return () if advertised is None else (Listener("PLAINTEXT", node.kafka, advertised),)
+        """Return the node's listeners for Kafka clients, with their defaults filled in."""
+        return listeners_of(self.config, node)
+
+    @property
+    def bootstrap_servers(self) -> dict[str, str]:
+        """The bootstrap servers for Kafka clients, by the name of each listener."""
+        places: dict[str, list[str]] = {}
+        for node in self.config.brokers:
+            for listener in self.listeners_of(node):
+                places.setdefault(listener.name, []).append(listener.advertised)
+        return {name: ",".join(addresses) for name, addresses in places.items()}
 
 
 class _Outside(msgspec.Struct):
@@ -134,12 +136,21 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
         cluster=replace(formatted.config.cluster, like=outside.like),
         broker=replace(formatted.config.broker, given=outside.broker_configs),
     )
-    return replace(formatted, config=config.with_data(moved).with_level(outside.pinned_level))
+    config = config.with_data(moved).with_level(outside.pinned_level)
+    try:
+        return replace(formatted, config=with_secrets(config) if any(n.listeners for n in config.nodes) else config)
+    except (OSError, TypeError, msgspec.MsgspecError):
+        advice = "remove it, and start the cluster with its configuration"
+        raise ClusterRefused(f"{path_of(directory)} is damaged: {advice}.") from None
 
 
 def write_formatted(formatted: FormattedCluster) -> None:
     """Write the runtime file of the cluster, `DATA/cluster.json`."""
-    content = msgspec.to_builtins(formatted, str_keys=True)
+    try:
+        public = replace(formatted, config=store_secrets(formatted.config))
+    except OSError as error:
+        raise _unwritable(path_of(formatted.directory), error) from None
+    content = msgspec.to_builtins(public, str_keys=True)
     content["pinned_level"] = content["config"]["cluster"].pop("level")
     content["like"] = content["config"]["cluster"].pop("like")
     if not formatted.config.cluster.secure:
@@ -149,6 +160,8 @@ def write_formatted(formatted: FormattedCluster) -> None:
     for node in content["config"]["node"]:
         if "registry" not in node["actors"]:
             del node["http"]  # release 0.2.0 refuses the key
+        if not node["listener"]:
+            del node["listener"]  # this one too
     data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)
 
@@ -163,8 +176,12 @@ def _write(path: Path, data: bytes) -> None:
             full_sync(file.fileno())
         temporary.replace(path)
     except OSError as error:
-        reason = (error.strerror or "unwritable").lower()
-        raise ClusterRefused(f"{path} cannot be written: {reason}; choose another data directory.") from None
+        raise _unwritable(path, error) from None
+
+
+def _unwritable(path: Path, error: OSError) -> ClusterRefused:
+    reason = (error.strerror or "unwritable").lower()
+    return ClusterRefused(f"{path} cannot be written: {reason}; choose another data directory.")
 
 
 def known_node(formatted: FormattedCluster, node: int) -> NodeConfig:

@@ -90,7 +90,7 @@ def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str
     if node.is_controller:
         found |= controller_actors(controller_config(formatted, node), raft_config(formatted, node))
     if node.is_broker:
-        config, kafka = broker_config(formatted, node, boot), node.kafka_endpoint is not None
+        config, kafka = broker_config(formatted, node, boot), bool(formatted.listeners_of(node))
         found |= broker_actors(node.address, config, group_settings(formatted), serves_kafka=kafka)
     return found
 
@@ -108,7 +108,7 @@ def kafka_listener(
     """
     node = formatted.config.node(node_id)
     broker = made.actors.get(BROKER)
-    if node.kafka_endpoint is None or not isinstance(broker, Broker):
+    if not formatted.listeners_of(node) or not isinstance(broker, Broker):
         return None
     settings = formatted.config.broker
     known = set(Limits.__struct_fields__)
@@ -125,14 +125,14 @@ def kafka_listener(
         log(f"at most {most} Kafka clients at each listener, since file descriptors are few: see `ulimit -n`")
     listeners = [
         SocketListener(
-            address,
-            MetadataView(broker, node_id, formatted.cluster_id, name, directory),
+            each.address,
+            MetadataView(broker, node_id, formatted.cluster_id, each.name, directory),
             limits,
             log,
             native_port=node.endpoint.port,
             max_connections=most,
         )
-        for name, address, _ in formatted.listeners_of(node)
+        for each in formatted.listeners_of(node)
     ]
     for listener in listeners:
         listener.state.access_refusals = refusals
@@ -192,7 +192,7 @@ def broker_config(formatted: FormattedCluster, node: NodeConfig, boot: str) -> B
         controllers={voter.id: voter.address for voter in config.controllers},
         broadcasts=tuple(voter.broadcast for voter in config.controllers),
         rack=node.rack or "",
-        listeners={listener.name: listener.advertised for listener in formatted.listeners_of(node)},
+        listeners={each.name: each.advertised for each in formatted.listeners_of(node)},
         boot_id=boot,
         heartbeat_ms=config.timing.broker_heartbeat_ms,
         lease_ms=config.timing.broker_lease_ms,

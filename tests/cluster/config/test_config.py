@@ -305,7 +305,7 @@ REFUSALS = {
     "a_kafka_port_that_others_may_reach": (
         ONE_NODE + "kafka = '0.0.0.0:9092'\nadvertised = 'b1:9092'\n",
         "c.toml, line 3: `kafka` in [[node]] is 0.0.0.0:9092, which other machines may reach without a password; "
-        "expected a loopback address such as 127.0.0.1, or `insecure = true` in [cluster].",
+        "expected a loopback address such as 127.0.0.1, or `secure = true` or `insecure = true` in [cluster].",
     ),
     "a_kafka_address_that_means_all_interfaces_and_is_told_to_clients": (
         "[cluster]\ninsecure = true\n" + ONE_NODE + "kafka = '0.0.0.0:9092'\n",
@@ -363,7 +363,7 @@ REFUSALS = {
     "a_node_that_the_network_reaches": (
         "[[node]]\nid = 1\naddress = '10.0.0.1:9000'\n",
         "c.toml, line 3: `address` in [[node]] is tcp://10.0.0.1:9000, which other machines may reach without a "
-        "password; expected a loopback address such as 127.0.0.1, or `insecure = true` in [cluster].",
+        "password; expected a loopback address such as 127.0.0.1, or `secure = true` or `insecure = true` in [cluster].",
     ),
     "an_address_that_nobody_can_connect_to": (
         "[cluster]\ninsecure = true\n[[node]]\nid = 1\naddress = '0.0.0.0:9000'\n",

@@ -14,7 +14,7 @@ from barnabas.cluster.config.addresses import Endpoint, free_ports, parse_addres
 from barnabas.cluster.config.loading import ConfigError, local
 from barnabas.cluster.config.settings import Topic
 from barnabas.cluster.directory.formatting import format_cluster
-from barnabas.cluster.directory.layout import ClusterRefused
+from barnabas.cluster.directory.layout import ClusterRefused, Listener
 from barnabas.cluster.launch.container_data import IMAGE_ROOT, mounted_properties, mounted_volume, prepare_broker
 from barnabas.cluster.launch.kafka_environment import read_service
 
@@ -46,7 +46,7 @@ def service(variables):
     ],
 )
 def test_listeners(variables, listener):
-    assert service(variables).listeners == (tuple(listener.split()),)
+    assert service(variables).listeners == (Listener(*listener.split()),)
 
 
 @pytest.mark.parametrize(
