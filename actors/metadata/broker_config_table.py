@@ -300,7 +300,7 @@ _OF_NODES = (
         _text("zookeeper.connect", "string", removed=True),
     ),
     *_of_node(
-        "Where the node listens: `kafka` and `address` in [[node]].",
+        "Where the node listens: `kafka` and `address` in [[node]], and [[node.listener]].",
         _text("control.plane.listener.name", "string", removed=True),
         _text("controller.listener.names", "list"),
         _text("host.name", "string", "", removed=True),
@@ -323,34 +323,134 @@ _OF_NODES = (
     ),
 )
 
+_OF_LISTENERS = (
+    _obeyed(
+        "How long a broker waits before it answers a failed login.",
+        _int("connection.failed.authentication.delay.ms", 100, low=0),
+    ),
+    _obeyed(
+        "A client must log in again after this time, or it loses its connection. 0: never, unless its token expires.",
+        _long("connections.max.reauth.ms", 0),
+    ),
+    _obeyed(
+        "The mechanisms of SASL listeners that name none. There is no Kerberos: GSSAPI alone means PLAIN, both "
+        "SCRAMs, and OAUTHBEARER if there are keys for it.",
+        _text(
+            "sasl.enabled.mechanisms",
+            "list",
+            "GSSAPI",
+            many=True,
+            choices=("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"),
+        ),
+    ),
+    _obeyed(
+        "Whether a listener may have OAUTHBEARER without an audience.",
+        _flag("sasl.oauthbearer.allow.unverified.audience", "false"),
+    ),
+    _obeyed(
+        "Whether a listener may have OAUTHBEARER without an issuer.",
+        _flag("sasl.oauthbearer.allow.unverified.issuer", "false"),
+    ),
+    _obeyed(
+        "How far the clock of a token's issuer may differ from the broker's.",
+        _int("sasl.oauthbearer.clock.skew.seconds", 30, low=0),
+    ),
+    _obeyed("The `audience` of listeners that name none.", _text("sasl.oauthbearer.expected.audience", "list", "")),
+    _obeyed("The `issuer` of listeners that name none.", _text("sasl.oauthbearer.expected.issuer", "string")),
+    _obeyed(
+        "The `jwks` of listeners that name none, as file:/PATH.", _text("sasl.oauthbearer.jwks.endpoint.url", "string")
+    ),
+    _obeyed(
+        "The claim of a token that has the name of the user.", _text("sasl.oauthbearer.sub.claim.name", "string", "sub")
+    ),
+    _obeyed(
+        "The largest request of a client that has not logged in, in bytes.",
+        _int("sasl.server.max.receive.size", 524_288, low=1024),
+    ),
+    _obeyed(
+        "Whether SSL listeners without `client_auth` ask clients for certificates.",
+        _text("ssl.client.auth", "string", "none", choices=("none", "requested", "required")),
+    ),
+    _obeyed(
+        "The versions of TLS. Brokers never use a version before 1.2, even if it is listed.",
+        _text(
+            "ssl.enabled.protocols",
+            "list",
+            "TLSv1.2,TLSv1.3",
+            many=True,
+            choices=("TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"),
+        ),
+    ),
+    _obeyed(
+        "The `principal_rules` of SSL listeners that have none: they turn the subject of a certificate into a user "
+        "name.",
+        _text("ssl.principal.mapping.rules", "string", "DEFAULT"),
+    ),
+)
+
 _REFUSED = (
     *_refused(
-        "There is no TLS, so clients would connect without encryption.",
+        "Nodes do not log in at Kafka listeners: `secure = true` protects the connections between them.",
         _text("security.inter.broker.protocol", "string", "PLAINTEXT"),
-        _text("security.providers", "string"),
-        _flag("ssl.allow.dn.changes", "false"),
-        _flag("ssl.allow.san.changes", "false"),
-        _text("ssl.cipher.suites", "list", "", dynamic=True),
-        _text("ssl.client.auth", "string", "none", dynamic=True),
-        _text("ssl.enabled.protocols", "list", "TLSv1.2,TLSv1.3", dynamic=True),
         _text("ssl.endpoint.identification.algorithm", "string", "https", dynamic=True),
-        _text("ssl.engine.factory.class", "class", dynamic=True),
+        _int("sasl.login.connect.timeout.ms"),
+        _int("sasl.login.read.timeout.ms"),
+        _short("sasl.login.refresh.buffer.seconds", 300, dynamic=True),
+        _short("sasl.login.refresh.min.period.seconds", 60, dynamic=True),
+        _text("sasl.login.refresh.window.factor", "double", "0.8", dynamic=True),
+        _text("sasl.login.refresh.window.jitter", "double", "0.05", dynamic=True),
+        _long("sasl.login.retry.backoff.max.ms", 10_000),
+        _long("sasl.login.retry.backoff.ms", 100),
+        _text("sasl.mechanism.controller.protocol", "string", "GSSAPI"),
+        _text("sasl.mechanism.inter.broker.protocol", "string", "GSSAPI", dynamic=True),
+        _text("sasl.oauthbearer.assertion.algorithm", "string", "RS256"),
+        _text("sasl.oauthbearer.assertion.claim.aud", "string"),
+        _int("sasl.oauthbearer.assertion.claim.exp.seconds", 300, low=0, high=86_400),
+        _text("sasl.oauthbearer.assertion.claim.iss", "string"),
+        _flag("sasl.oauthbearer.assertion.claim.jti.include", "false"),
+        _int("sasl.oauthbearer.assertion.claim.nbf.seconds", 60, low=0, high=3600),
+        _text("sasl.oauthbearer.assertion.claim.sub", "string"),
+        _text("sasl.oauthbearer.assertion.file", "string"),
+        _text("sasl.oauthbearer.assertion.private.key.file", "string"),
+        _text("sasl.oauthbearer.assertion.private.key.passphrase", "password"),
+        _text("sasl.oauthbearer.assertion.template.file", "string"),
+        _text("sasl.oauthbearer.client.credentials.client.id", "string"),
+        _text("sasl.oauthbearer.client.credentials.client.secret", "password"),
+        _text("sasl.oauthbearer.scope", "string"),
+        _text("sasl.oauthbearer.token.endpoint.url", "string"),
+    ),
+    *_refused(
+        "Certificates and keys belong to a listener: see `certificate`, `key` and `ca` in [[node.listener]].",
         _text("ssl.key.password", "password", dynamic=True),
-        _text("ssl.keymanager.algorithm", "string", "SunX509", dynamic=True),
         _text("ssl.keystore.certificate.chain", "password", dynamic=True),
         _text("ssl.keystore.key", "password", dynamic=True),
         _text("ssl.keystore.location", "string", dynamic=True),
         _text("ssl.keystore.password", "password", dynamic=True),
         _text("ssl.keystore.type", "string", "JKS", dynamic=True),
-        _text("ssl.principal.mapping.rules", "string", "DEFAULT"),
-        _text("ssl.protocol", "string", "TLSv1.3", dynamic=True),
-        _text("ssl.provider", "string", dynamic=True),
-        _text("ssl.secure.random.implementation", "string", dynamic=True),
-        _text("ssl.trustmanager.algorithm", "string", "PKIX", dynamic=True),
         _text("ssl.truststore.certificates", "password", dynamic=True),
         _text("ssl.truststore.location", "string", dynamic=True),
         _text("ssl.truststore.password", "password", dynamic=True),
         _text("ssl.truststore.type", "string", "JKS", dynamic=True),
+    ),
+    *_refused(
+        "Static users belong to a listener: see `users` and `users_file` in [[node.listener]].",
+        _text("sasl.jaas.config", "password", dynamic=True),
+    ),
+    *_refused(
+        "Brokers use OpenSSL with its ciphers, and load each changed certificate. There is no Java for this config.",
+        _text("security.providers", "string"),
+        _flag("ssl.allow.dn.changes", "false"),
+        _flag("ssl.allow.san.changes", "false"),
+        _text("ssl.cipher.suites", "list", "", dynamic=True),
+        _text("ssl.engine.factory.class", "class", dynamic=True),
+        _text("ssl.keymanager.algorithm", "string", "SunX509", dynamic=True),
+        _text("ssl.protocol", "string", "TLSv1.3", dynamic=True),
+        _text("ssl.provider", "string", dynamic=True),
+        _text("ssl.secure.random.implementation", "string", dynamic=True),
+        _text("ssl.trustmanager.algorithm", "string", "PKIX", dynamic=True),
+    ),
+    *_refused(
+        "There is no ZooKeeper.",
         _text("zookeeper.ssl.cipher.suites", "list", removed=True),
         _flag("zookeeper.ssl.client.enable", "false", removed=True),
         _flag("zookeeper.ssl.crl.enable", "false", removed=True),
@@ -366,14 +466,24 @@ _REFUSED = (
         _text("zookeeper.ssl.truststore.type", "string", removed=True),
     ),
     *_refused(
-        "There is no authentication, so any client could connect.",
-        _int("connection.failed.authentication.delay.ms", 100, low=0),
-        _long("connections.max.reauth.ms", 0),
+        "There are no delegation tokens.",
         _long("delegation.token.expiry.check.interval.ms", 3_600_000, low=1),
         _long("delegation.token.expiry.time.ms", 86_400_000, low=1),
         _text("delegation.token.master.key", "password", removed=True),
         _long("delegation.token.max.lifetime.ms", 604_800_000, low=1),
         _text("delegation.token.secret.key", "password"),
+    ),
+    *_refused(
+        "There is no Kerberos.",
+        _text("sasl.kerberos.kinit.cmd", "string", "/usr/bin/kinit", dynamic=True),
+        _long("sasl.kerberos.min.time.before.relogin", 60_000, dynamic=True),
+        _text("sasl.kerberos.principal.to.local.rules", "list", "DEFAULT", dynamic=True),
+        _text("sasl.kerberos.service.name", "string", dynamic=True),
+        _text("sasl.kerberos.ticket.renew.jitter", "double", "0.05", dynamic=True),
+        _text("sasl.kerberos.ticket.renew.window.factor", "double", "0.8", dynamic=True),
+    ),
+    *_refused(
+        "Brokers cannot run Java classes for logins.",
         _text(
             "principal.builder.class",
             "class",
@@ -381,48 +491,8 @@ _REFUSED = (
             dynamic=True,
         ),
         _text("sasl.client.callback.handler.class", "class"),
-        _text("sasl.enabled.mechanisms", "list", "GSSAPI", dynamic=True),
-        _text("sasl.jaas.config", "password", dynamic=True),
-        _text("sasl.kerberos.kinit.cmd", "string", "/usr/bin/kinit", dynamic=True),
-        _long("sasl.kerberos.min.time.before.relogin", 60_000, dynamic=True),
-        _text("sasl.kerberos.principal.to.local.rules", "list", "DEFAULT", dynamic=True),
-        _text("sasl.kerberos.service.name", "string", dynamic=True),
-        _text("sasl.kerberos.ticket.renew.jitter", "double", "0.05", dynamic=True),
-        _text("sasl.kerberos.ticket.renew.window.factor", "double", "0.8", dynamic=True),
         _text("sasl.login.callback.handler.class", "class"),
         _text("sasl.login.class", "class"),
-        _int("sasl.login.connect.timeout.ms"),
-        _int("sasl.login.read.timeout.ms"),
-        _short("sasl.login.refresh.buffer.seconds", 300, dynamic=True),
-        _short("sasl.login.refresh.min.period.seconds", 60, dynamic=True),
-        _text("sasl.login.refresh.window.factor", "double", "0.8", dynamic=True),
-        _text("sasl.login.refresh.window.jitter", "double", "0.05", dynamic=True),
-        _long("sasl.login.retry.backoff.max.ms", 10_000),
-        _long("sasl.login.retry.backoff.ms", 100),
-        _text("sasl.mechanism.controller.protocol", "string", "GSSAPI"),
-        _text("sasl.mechanism.inter.broker.protocol", "string", "GSSAPI", dynamic=True),
-        _flag("sasl.oauthbearer.allow.unverified.audience", "false"),
-        _flag("sasl.oauthbearer.allow.unverified.issuer", "false"),
-        _text("sasl.oauthbearer.assertion.algorithm", "string", "RS256"),
-        _text("sasl.oauthbearer.assertion.claim.aud", "string"),
-        _int("sasl.oauthbearer.assertion.claim.exp.seconds", 300, low=0, high=86_400),
-        _text("sasl.oauthbearer.assertion.claim.iss", "string"),
-        _flag("sasl.oauthbearer.assertion.claim.jti.include", "false"),
-        _int("sasl.oauthbearer.assertion.claim.nbf.seconds", 60, low=0, high=3600),
-        _text("sasl.oauthbearer.assertion.claim.sub", "string"),
-        _text("sasl.oauthbearer.assertion.file", "string"),
-        _text("sasl.oauthbearer.assertion.private.key.file", "string"),
-        _text("sasl.oauthbearer.assertion.private.key.passphrase", "password"),
-        _text("sasl.oauthbearer.assertion.template.file", "string"),
-        _text("sasl.oauthbearer.client.credentials.client.id", "string"),
-        _text("sasl.oauthbearer.client.credentials.client.secret", "password"),
-        _int("sasl.oauthbearer.clock.skew.seconds", 30),
-        _text("sasl.oauthbearer.expected.audience", "list", ""),
-        _text("sasl.oauthbearer.expected.issuer", "string"),
-        _long("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000),
-        _long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", 10_000),
-        _long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", 100),
-        _text("sasl.oauthbearer.jwks.endpoint.url", "string"),
         _text(
             "sasl.oauthbearer.jwt.retriever.class",
             "class",
@@ -433,12 +503,14 @@ _REFUSED = (
             "class",
             "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
         ),
-        _text("sasl.oauthbearer.scope", "string"),
-        _text("sasl.oauthbearer.scope.claim.name", "string", "scope"),
-        _text("sasl.oauthbearer.sub.claim.name", "string", "sub"),
-        _text("sasl.oauthbearer.token.endpoint.url", "string"),
         _text("sasl.server.callback.handler.class", "class"),
-        _int("sasl.server.max.receive.size", 524_288),
+    ),
+    *_refused(
+        "Brokers read the keys for tokens from a file, again whenever it changes, and ignore the scope of a token.",
+        _long("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000),
+        _long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", 10_000),
+        _long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", 100),
+        _text("sasl.oauthbearer.scope.claim.name", "string", "scope"),
     ),
     _obeyed(
         "Turns ACLs on. `secure = true` sets it.",
@@ -806,7 +878,7 @@ _HARMLESS = (
         _flag("unstable.feature.versions.enable", "false", internal=True),
     ),
     *_harmless(
-        "No effect: there is no authorizer for which a listener would have to wait.",
+        "No effect: each listener opens when its broker has the metadata, with the users and ACLs.",
         _text("early.start.listeners", "list"),
     ),
     *_harmless(
@@ -820,13 +892,14 @@ _HARMLESS = (
 )
 
 TABLE: dict[str, Row] = {
-    row.name: row for row in (*_OBEYED, *map(_topic_default, TOPIC_NAMES), *_OF_NODES, *_REFUSED, *_HARMLESS)
+    row.name: row
+    for row in (*_OBEYED, *map(_topic_default, TOPIC_NAMES), *_OF_NODES, *_OF_LISTENERS, *_REFUSED, *_HARMLESS)
 }
 
 
 def row_of(name: str) -> Row | None:
     """Return the row of a config, which may have the prefix of a listener. None: Kafka has no such config."""
     if name.startswith("listener.name."):
-        doc = "All listeners have the same configs, and none has TLS or authentication."
+        doc = "A listener has its settings in [[node.listener]], and shares the limits of its node."
         return next(_refused(doc, _text(name, "string")))
     return TABLE.get(name)

@@ -274,7 +274,7 @@ def test_a_config_that_the_last_release_lacks_is_stored_only_from_level_2() -> N
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        ("set ssl.keystore.password hunter2", "is refused: there is no TLS"),
+        ("set ssl.keystore.password hunter2", "is refused: certificates and keys"),
         ("set listener.name.a.ssl.key.password hunter2", "is refused"),
         ("set authorizer.class.name hunter2", "is refused: there is no authorizer"),
         ("set log.retention.hours 1", "is read from the cluster file"),

@@ -78,6 +78,7 @@ def test_no_config_about_places_retention_or_access_is_harmless():
         "offsets.retention.check.interval.ms",
         "remote.log.metadata.manager.listener.name",
         "replica.alter.log.dirs.io.max.bytes.per.second",
+        "zookeeper.set.acl",
     ]
 
 
@@ -131,10 +132,10 @@ def test_the_configs_of_groups_reach_the_coordinator():
 @pytest.mark.parametrize(
     ("line", "sentence"),
     [
-        ('ssl.keystore.password = "hunter2"', "line 2: ssl.keystore.password is refused: there is no TLS"),
-        ('security.inter.broker.protocol = "SSL"', "is refused: there is no TLS"),
-        ('listener.name.a.plain.sasl.jaas.config = "hunter2"', "is refused: all listeners have the same configs"),
-        ('authorizer.class.name = "A"', "is refused: there is no authorizer"),
+        ('ssl.keystore.password = "hunter2"', "line 2: ssl.keystore.password is refused: certificates and keys"),
+        ('security.inter.broker.protocol = "SSL"', "is refused: nodes do not log in"),
+        ('listener.name.a.plain.sasl.jaas.config = "hunter2"', "is refused: a listener has its settings"),
+        ('authorizer.class.name = "A"', "is 'A', expected org.apache.kafka"),
         ("max.connections.per.ip = 3", "is refused: brokers limit only"),
         ("log.cleaner.enable = false", "is refused: brokers always compact"),
         ('log.dirs = "/data"', r"line 2: `log.dirs` describes one node.*`data` in \[\[node\]\]\.$"),
@@ -155,9 +156,8 @@ def test_a_file_is_refused_with_the_reason_and_without_a_secret(line, sentence):
 
 def test_values_that_ask_for_nothing_and_passwords_are_not_stored():
     configs = {
-        "ssl.client.auth": "NONE",
+        "ssl.keystore.type": "jks",
         "ssl.endpoint.identification.algorithm": "",
-        "allow.everyone.if.no.acl.found": True,
         "zookeeper.connect": "",
         "password.encoder.secret": "hunter2",
     }

@@ -162,7 +162,7 @@ def test_three_brokers_explains_every_option_with_its_default() -> None:
         for table in (config.cluster, config.topic_defaults, config.broker, config.timing, config.nodes[0])
         for field in msgspec.structs.fields(table)
     }
-    assert explained == options - {"given"}
+    assert explained == options - {"given", "listener"}
     assert config == msgspec.structs.replace(
         local(3, name="three-brokers"), topic_defaults=TopicDefaults(replication=3)
     )
@@ -228,7 +228,7 @@ REFUSALS = {
     "a_strange_key_is_answered_with_those_there_are": (
         "[cluster]\nzookeeper = 'here'\n" + ONE_NODE,
         "c.toml, line 2: unknown key `zookeeper` in [cluster], expected one of: `data`, `faults`, `insecure`, "
-        "`level`, `like`, `links`, `name`, `restart`.",
+        "`level`, `like`, `links`, `name`, `restart`, `secure`.",
     ),
     "a_misspelt_table_is_answered_with_the_right_one": (
         ONE_NODE + "[timings]\n",
@@ -363,7 +363,8 @@ REFUSALS = {
     "a_node_that_the_network_reaches": (
         "[[node]]\nid = 1\naddress = '10.0.0.1:9000'\n",
         "c.toml, line 3: `address` in [[node]] is tcp://10.0.0.1:9000, which other machines may reach without a "
-        "password; expected a loopback address such as 127.0.0.1, or `secure = true` or `insecure = true` in [cluster].",
+        "password; expected a loopback address such as 127.0.0.1, or `secure = true` or `insecure = true` in "
+        "[cluster].",
     ),
     "an_address_that_nobody_can_connect_to": (
         "[cluster]\ninsecure = true\n[[node]]\nid = 1\naddress = '0.0.0.0:9000'\n",

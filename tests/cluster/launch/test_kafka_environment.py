@@ -87,7 +87,7 @@ def test_the_id_of_the_node(variables, node):
         ("_LISTENERS=SSL://:1", "uses SSL"),
         ("_CFG_LISTENERS=A://:1 _CFG_LISTENER_SECURITY_PROTOCOL_MAP=A:SASL_PLAINTEXT", "uses SASL_PLAINTEXT"),
         ("_LISTENERS=A://:1,CONTROLLER://:2 _LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SSL", "uses SSL"),
-        ("_CFG_SASL_ENABLED_MECHANISMS=PLAIN", "KAFKA_CFG_SASL_ENABLED_MECHANISMS cannot be used"),
+        ("_CFG_SASL_KERBEROS_SERVICE_NAME=k", "KAFKA_CFG_SASL_KERBEROS_SERVICE_NAME cannot be used"),
         ("_LISTENER_NAME_SASL__SSL_PLAIN_SASL_JAAS_CONFIG=secret", "cannot be used"),
         ("_SSL_KEYSTORE_FILENAME=secret", "asks for encryption"),
         ("_CLIENT_PASSWORDS=secret", "asks for encryption"),
