@@ -168,6 +168,7 @@ def run_add(arguments: argparse.Namespace) -> int:
     from ..client import Admin
     from ..cluster.config.loading import load
     from ..cluster.directory.discovery import find
+    from ..cluster.directory.own_secrets import own_access
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.scaling import added, another, newcomers
     from ..cluster.launch.startup import await_process
@@ -184,7 +185,7 @@ def run_add(arguments: argparse.Namespace) -> int:
     launcher = ForkServer(formatted, run_forked)
     for node in nodes:
         await_process(formatted, launcher, node.id, launcher.start(node.id))
-    with Admin(before.bootstrap) as admin:
+    with Admin(own_access(before)) as admin:
         for node in nodes:
             _await(admin, node.id, fenced=False)
             address = formatted.config.node(node.id).address.removeprefix("tcp://")

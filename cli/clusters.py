@@ -44,13 +44,14 @@ def register(commands: Commands) -> None:
             barnabas up --detach                   the same in the background
             barnabas up --kafka 9092 --brokers 1   one broker, for Kafka clients at 127.0.0.1:9092
             barnabas up --topic orders:6           with a topic of six partitions
+            barnabas up --secure                   with encryption, logins and ACLs
             barnabas up --registry-port 8081       with a schema registry at http://127.0.0.1:8081
             barnabas up five-brokers --chaos       a cluster file that comes with Barnabas, with all faults allowed
             barnabas up --example > cluster.toml   a cluster file to begin with
             barnabas up cluster.toml --data /tmp/test
         """,
         notes="Without CONFIG a cluster is started again with the configuration that is stored in its data directory,\n"
-        "which includes --brokers, --kafka, --registry and --chaos of earlier starts.\n"
+        "which includes --brokers, --kafka, --registry, --secure and --chaos of earlier starts.\n"
         f"\nThe cluster files that come with Barnabas are in this folder:\n  {CONFIGS}",
     )
     up.add_argument(
@@ -119,7 +120,7 @@ def run_up(arguments: argparse.Namespace) -> int:
         if ready == -1:
             return code
     interrupt_on_ending_signals()
-    formatted, launcher, started = choosing_ports(lambda: _start(config))
+    formatted, launcher, started = choosing_ports(lambda: _start(config, opening=arguments.secure is False))
     try:
         gone = {report.node for report in started.ended}
         for node in formatted.config.nodes:
@@ -135,6 +136,8 @@ def run_up(arguments: argparse.Namespace) -> int:
                 print(f"for Kafka clients: {formatted.kafka}", flush=True)
             if formatted.config.registry is not None and formatted.config.registry.id not in gone:
                 print(f"schema registry: {formatted.registry}", flush=True)
+            if formatted.config.cluster.secure:
+                _print_security(formatted)
         else:
             say("no broker serves yet: the nodes continue to start; `barnabas down` stops them")
             if config.topics:
@@ -148,12 +151,22 @@ def run_up(arguments: argparse.Namespace) -> int:
         raise
 
 
+def _print_security(formatted: "FormattedCluster") -> None:
+    from ..cluster.config.settings import FIRST_USER
+    from ..cluster.directory.secret_files import SecretFiles
+
+    print(f"secure: the first password of the user {FIRST_USER} is in {SecretFiles(formatted.directory).password}")
+    print(f"for native clients: `barnabas access export {FIRST_USER}` writes an access file", flush=True)
+
+
 def _create_topics(formatted: "FormattedCluster") -> None:
-    if not formatted.config.topics:
+    if not formatted.config.topics and not formatted.config.cluster.secure:
         return
-    from ..cluster.launch.start_topics import create_in_a_child
+    from ..cluster.launch.start_topics import create_in_a_child, has_work
     from .common.output import say
 
+    if not has_work(formatted):
+        return
     created = create_in_a_child(formatted)
     for name in created.names:
         print(f"created topic {name}")
@@ -199,7 +212,7 @@ def _refuse_takeover(name: str, config: "ClusterConfig") -> None:
         )
 
 
-def _start(config: "ClusterConfig") -> "tuple[FormattedCluster, ForkServer, Started]":
+def _start(config: "ClusterConfig", *, opening: bool) -> "tuple[FormattedCluster, ForkServer, Started]":
     """Start the cluster. Return it with its launcher and the state of its nodes. If this raises an exception, no
     process is left.
     """
@@ -208,7 +221,7 @@ def _start(config: "ClusterConfig") -> "tuple[FormattedCluster, ForkServer, Star
     from ..cluster.launch.startup import start
     from ..cluster.launch.supervisor import prepare, start_links
 
-    formatted = prepare(config)
+    formatted = prepare(config, opening=opening)
     count = len(formatted.config.nodes)
     print(
         f"starting {count} {'node' if count == 1 else 'nodes'} of {config.cluster.name} in {formatted.directory}",
@@ -305,8 +318,9 @@ def run_ps(arguments: argparse.Namespace) -> int:
     full: set[int] = set()
     if asked:
         from ..client import Admin
+        from ..cluster.directory.own_secrets import own_access
 
-        with Admin([node.address for node in asked]) as admin:
+        with Admin([node.address for node in asked], access=own_access(formatted)) as admin:
             full = _full(admin, [node.id for node in asked])
     rows = []
     for node in formatted.config.nodes:

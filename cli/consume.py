@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, WrongUsage, add_cluster, admin_of, bootstrap_of, positive, seconds, whole
+from .common.arguments import Commands, WrongUsage, access_of, add_cluster, admin_of, positive, seconds, whole
 from .common.registry_options import add_registry
 from .common.templates import separator, template
 from .common.time_arguments import as_datetime, moment
@@ -96,7 +96,7 @@ def run_consume(arguments: argparse.Namespace) -> int:
         raise WrongUsage("--registry needs --decode")
     start, last = _start(arguments)
     line = _line(arguments)
-    bootstrap = bootstrap_of(arguments)
+    access = access_of(arguments)
     if arguments.decode:
         from .common.framed_records import decoding
 
@@ -105,12 +105,12 @@ def run_consume(arguments: argparse.Namespace) -> int:
 
     if arguments.group is not None:
         topic, group = arguments.topic, arguments.group
-        consumer = Consumer(bootstrap, topic, group=group, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
+        consumer = Consumer(access, topic, group=group, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
     elif arguments.partition is None:
-        consumer = Consumer(bootstrap, arguments.topic, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
+        consumer = Consumer(access, arguments.topic, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
     else:
         places = [(arguments.topic, partition) for partition in dict.fromkeys(arguments.partition)]
-        consumer = Consumer(bootstrap, assignments=places, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
+        consumer = Consumer(access, assignments=places, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
     from ..client.errors import OffsetOutOfRange
 
     try:

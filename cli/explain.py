@@ -5,12 +5,13 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, add_cluster, add_json, bootstrap_of, data_of, whole
+from .common.arguments import Commands, access_of, add_cluster, add_json, data_of, whole
 from .common.partition_arguments import name, place
 from .common.polling import pause
 from .common.time_arguments import moment
 
 if TYPE_CHECKING:
+    from ..client.access import Access
     from ..cluster.directory.event_file import RecordedEvent
     from ..cluster.event_summary import EventSummary
 
@@ -136,7 +137,7 @@ class _Files:
 class _Wire:
     """Asks the nodes of a cluster on another machine for their events."""
 
-    def __init__(self, bootstrap: str) -> None:
+    def __init__(self, bootstrap: "Access") -> None:
         from ..client.observer import Observer
 
         self._observer = Observer(bootstrap, measure_ms=10_000)
@@ -179,4 +180,4 @@ class _Wire:
 def _source(arguments: argparse.Namespace) -> "_Files | _Wire":
     from .common.arguments import elsewhere
 
-    return _Wire(bootstrap_of(arguments)) if elsewhere(arguments) else _Files(arguments)
+    return _Wire(access_of(arguments)) if elsewhere(arguments) else _Files(arguments)

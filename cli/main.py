@@ -25,13 +25,13 @@ if TYPE_CHECKING:
     from .common.arguments import Parser
 
 DESCRIPTION = "A replicated event log that Kafka's clients and tools can use."
-NOTES = """Commands find the cluster by --bootstrap, by --data, by the variable BARNABAS_BOOTSTRAP, or in
-./barnabas-data. `barnabas COMMAND --help` shows options and examples."""
+NOTES = """Commands find the cluster by --bootstrap, --data or --access, by the variables BARNABAS_BOOTSTRAP
+and BARNABAS_ACCESS, or in ./barnabas-data. `barnabas COMMAND --help` shows options and examples."""
 TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "schemas", "delete_records",
-    "brokers", "reassign", "elections", "events", "explain", "trace", "dashboard", "chaos.command", "verify",
+    "access", "brokers", "reassign", "elections", "events", "explain", "trace", "dashboard", "chaos.command", "verify",
     "simulate.command", "demo", "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.

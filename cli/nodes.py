@@ -10,7 +10,7 @@ from ..cluster.config.shipped import CONFIGS
 from .common.arguments import Commands, WrongUsage, add_data, data_of, whole
 
 if TYPE_CHECKING:
-    from ..cluster.config.settings import NodeConfig
+    from ..cluster.config.settings import ClusterConfig, NodeConfig
     from ..cluster.directory.layout import FormattedCluster
     from ..cluster.directory.process_registry import NodeProcess
     from ..cluster.launch.child_interpreter import Command
@@ -62,6 +62,12 @@ def register(commands: Commands) -> None:
     node.add_argument("--data", metavar="DIR", help="data directory (default: as in the cluster file)")
     node.add_argument("--format", action="store_true", help="create the node's data directory, and end")
     node.add_argument("--cluster-id", metavar="ID", help="with --format: the same id for all nodes; `new` creates one")
+    node.add_argument(
+        "--make-secrets",
+        action="store_true",
+        help="create DATA/secrets, which all machines of a secure cluster copy, and end",
+    )
+    node.add_argument("--no-secure", action="store_true", help="open a cluster that was secure to everybody")
     node.set_defaults(run=run_node)
 
 
@@ -130,6 +136,7 @@ def restart_command(directory: Path, node: int) -> "Command":
 
 def run_node(arguments: argparse.Namespace) -> int:
     from ..cluster.config.loading import load
+    from ..cluster.config.overrides import with_secure
     from ..cluster.directory.formatting import new_id
     from ..cluster.launch.standalone_node import format_node, formatted_node
 
@@ -138,14 +145,32 @@ def run_node(arguments: argparse.Namespace) -> int:
     config = load(arguments.config)
     if arguments.data is not None:
         config = config.with_data(arguments.data)
+    if arguments.no_secure:
+        config = with_secure(config, secure=False)
     node_id: int = arguments.id
+    if arguments.make_secrets:
+        _make_secrets(config)
+        if not arguments.format:
+            return 0
     if arguments.format:
         cluster_id: str = arguments.cluster_id
         formatted = format_node(config, node_id, new_id() if cluster_id == "new" else cluster_id)
         place = formatted.config.data_of(formatted.config.node(node_id))
         print(f"node {node_id} of cluster {formatted.cluster_id} has its data in {place}")
         return 0
-    return run_in_foreground(formatted_node(config, node_id), node_id)
+    return run_in_foreground(formatted_node(config, node_id, opening=arguments.no_secure), node_id)
+
+
+def _make_secrets(config: "ClusterConfig") -> None:
+    from ..cluster.directory.secret_files import SecretFiles
+    from ..cluster.directory.securing import check_switch, make_secrets
+
+    if not config.cluster.secure:
+        raise WrongUsage("--make-secrets is for a cluster file with `secure = true` in [cluster]")
+    check_switch(config, opening=False)
+    make_secrets(config)
+    place = SecretFiles(Path(config.cluster.data).absolute()).directory
+    print(f"the secrets are in {place}: copy this directory into the data directory of each other machine")
 
 
 def run_in_foreground(formatted: "FormattedCluster", node_id: int) -> int:

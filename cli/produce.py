@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from ..client import user_text
 from ..storage.limits import MAX_BATCH
-from .common.arguments import Commands, WrongUsage, add_cluster, bootstrap_of, positive, seconds, whole
+from .common.arguments import Commands, WrongUsage, access_of, add_cluster, positive, seconds, whole
 from .common.output import counted
 from .common.progress import ProgressLine
 from .common.registry_options import add_registry, subject_name
@@ -188,7 +188,7 @@ def run_produce(arguments: argparse.Namespace) -> int:
     if arguments.whole and arguments.encoding not in (None, user_text.BINARY):
         raise WrongUsage("--whole changes no byte, so it takes no --encoding")
     _check_schema_options(arguments)
-    bootstrap = bootstrap_of(arguments)
+    access = access_of(arguments)
     framer = None
     if arguments.schema or arguments.key_schema:
         from .common.framed_records import Framer
@@ -201,7 +201,7 @@ def run_produce(arguments: argparse.Namespace) -> int:
     news = _News()
     timeout_ms = int(arguments.timeout * 1000)
     producer = Producer(
-        bootstrap,
+        access,
         acks=arguments.acks,
         compression=arguments.compression,
         linger_ms=arguments.linger_ms,

@@ -4,7 +4,7 @@ import argparse
 import os
 import signal
 
-from .common.arguments import BOOTSTRAP, DATA_VARIABLE, Commands, WrongUsage
+from .common.arguments import ACCESS, BOOTSTRAP, DATA_VARIABLE, Commands, WrongUsage
 from .common.cluster_options import add_cluster_options, named_config, with_options
 from .common.ending_signals import interrupt_on_ending_signals
 from .common.registry_options import REGISTRY
@@ -22,7 +22,8 @@ def register(commands: Commands) -> None:
             barnabas run --brokers 1 --kafka 9092 -- go test ./...  one broker at 127.0.0.1:9092
         """,
         notes=f"The command finds the cluster in the variable {SERVERS}, and its registry in {REGISTRY}.\n"
-        f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.",
+        f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.\n"
+        f"With --secure, {ACCESS} names an access file of the first user.",
     )
     run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
     add_cluster_options(run)
@@ -45,7 +46,15 @@ def run_command(arguments: argparse.Namespace) -> int:
         places = {SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap, DATA_VARIABLE: str(cluster.directory)}
         if config.registry is not None:
             places[REGISTRY] = cluster.registry
-        return _call(words, {**os.environ, **places})
+        if config.cluster.secure:
+            from ..cluster.access_files import export_access
+            from ..cluster.config.settings import FIRST_USER
+
+            path = cluster.directory / f"{FIRST_USER}.access"
+            export_access(cluster.access, FIRST_USER, path)
+            places[ACCESS] = str(path)
+        inherited = {name: value for name, value in os.environ.items() if name != ACCESS}  # it is of another cluster
+        return _call(words, inherited | places)
 
 
 def _call(words: list[str], environment: dict[str, str]) -> int:

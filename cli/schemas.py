@@ -89,7 +89,7 @@ def register(commands: Commands) -> None:
         add_json(verb)
         add_registry(verb)
         add_data(verb)
-        verb.set_defaults(bootstrap=None)
+        verb.set_defaults(bootstrap=None, access=None)
 
 
 def _add_schema(parser: Parser) -> None:

@@ -2,7 +2,7 @@
 
 import argparse
 
-from .common.arguments import Commands, add_cluster, add_json, bootstrap_of, positive, seconds, whole
+from .common.arguments import Commands, access_of, add_cluster, add_json, positive, seconds, whole
 
 
 def register(commands: Commands) -> None:
@@ -30,7 +30,7 @@ def run_trace(arguments: argparse.Namespace) -> int:
     from ..client.tracer import Tracer
     from .common.output import as_json
 
-    with Tracer(bootstrap_of(arguments)) as tracer:
+    with Tracer(access_of(arguments)) as tracer:
         tracer.trace(
             arguments.topic, arguments.partition, 1 + 40, arguments.timeout
         )  # opens every connection before the measurement

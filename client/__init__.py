@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from ..actors.messages.security import Quota as Quota
     from ..actors.messages.security import QuotaEntity as QuotaEntity
     from ..actors.messages.security import UserDescription as UserDescription
+    from .access import Access as Access
     from .acls import acls_for as acls_for
     from .admin import Admin as Admin
     from .asyncio_admin import AsyncAdmin as AsyncAdmin
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
     from .runtime import Runtime as Runtime
 
 _HOMES = {
+    "Access": ".access",
     "AccessExplained": "..actors.messages.security",
     "Acl": "..actors.messages.acls",
     "AclFilter": "..actors.messages.acls",

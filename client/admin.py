@@ -21,8 +21,9 @@ from .internals.signatures import checked
 class Admin(AdminGroups, AdminSecurity):
     """The blocking admin client. Several threads may share one. After a fork the child process needs a new one.
 
-    `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `runtime` replaces
-    the client's I/O thread in tests. A `with` statement closes the client. `AsyncAdmin` is the same for asyncio.
+    `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `access` is the
+    access file for a secure cluster (default: $BARNABAS_ACCESS); it has addresses too. `runtime` replaces the client's
+    I/O thread in tests. A `with` statement closes the client. `AsyncAdmin` is the same for asyncio.
 
     Timeouts are in seconds, and apply to each request of a call. Besides the exceptions that a method names, it may
     raise NoBrokers, OperationTimeout, Closed and ForkedClient. A method that changes something may also raise

@@ -10,12 +10,13 @@ the facts.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from queue import Empty, SimpleQueue
 from types import TracebackType
 from typing import Self
 
 from ..actors.clients.observer import Fact, ObserverActor
+from .access import AccessFile, Bootstrap, chosen_access
 from .internals.core import ClientCore, Reply
 from .internals.fork_guard import ForkGuard
 from .internals.signatures import checked
@@ -41,7 +42,7 @@ class _FactQueue:
 
 @checked()
 class Observer(ClientCore):
-    """Collects facts about a cluster. `bootstrap` lists the first brokers to contact.
+    """Collects facts about a cluster. `bootstrap` and `access` are those of `Admin`.
 
     The observer asks each broker for changes every `measure_ms` milliseconds. It calls `wake` with each fact on the I/O
     thread; `wake` must not raise or wait. Only one thread may take facts. After a fork the child process needs a new
@@ -50,18 +51,22 @@ class Observer(ClientCore):
 
     def __init__(
         self,
-        bootstrap: str | Sequence[str],
+        bootstrap: Bootstrap | None = None,
         *,
         measure_ms: int = 200,
         wake: Callable[[Fact], None] | None = None,
+        access: AccessFile | None = None,
         runtime: Runtime | None = None,
     ) -> None:
         if measure_ms < 1:
             raise ValueError(f"measure_ms is 1 or more, not {measure_ms}")
-        places = endpoints(bootstrap)
+        access = chosen_access(bootstrap, access)
+        places = endpoints(access.bootstrap)
         self._facts: SimpleQueue[Fact] = SimpleQueue()
         callbacks = _FactQueue(self._facts, wake)
-        self._open(ForkGuard("observer"), runtime, callbacks.end, lambda: ObserverActor(places, callbacks, measure_ms))
+        self._open(
+            ForkGuard("observer"), access, runtime, callbacks.end, lambda: ObserverActor(places, callbacks, measure_ms)
+        )
 
     def facts(self, timeout: float = 0.0) -> list[Fact]:
         """Return the facts since the last call, in order. If there are none, wait up to `timeout` seconds. Raises

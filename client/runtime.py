@@ -7,11 +7,14 @@ in a simulated world in the same process. The client classes use only this inter
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from ..actors.kernel import Actor, Message
 from ..transport.endpoints import is_address
 from .arguments import WrongValue
+
+if TYPE_CHECKING:
+    from .access import Access
 
 
 @runtime_checkable
@@ -33,11 +36,11 @@ class Runtime(Protocol):
         ...
 
 
-def new_runtime(on_failure: Callable[[str], None]) -> Runtime:
+def new_runtime(on_failure: Callable[[str], None], access: Access) -> Runtime:
     """Return the default runtime of a client: a thread with sockets."""
     from .zeromq_runtime import ZeroMqRuntime  # imported here, because this import also loads asyncio and ZeroMQ
 
-    return ZeroMqRuntime(on_failure)
+    return ZeroMqRuntime(on_failure, access)
 
 
 def endpoints(bootstrap: str | Sequence[str]) -> list[str]:

@@ -24,6 +24,7 @@ from ..actors.clients.tracer import Trace, TracerActor
 from ..actors.messages.describe_cluster import PartitionDescription
 from ..actors.messages.metrics import ReplicaMeasure
 from ..transport.clock import monotonic
+from .access import AccessFile, Bootstrap, chosen_access
 from .errors import error_of
 from .internals.core import ClientCore, Reply
 from .internals.fork_guard import ForkGuard
@@ -106,15 +107,20 @@ class _TraceRecorder:
 
 @checked()
 class Tracer(ClientCore):
-    """Traces records. `bootstrap` lists the first brokers to contact. The module's docstring has an example.
+    """Traces records. `bootstrap` and `access` are those of `Admin`. The module's docstring has an example.
 
     Only one trace may run at a time. After a fork the child process needs a new tracer.
     """
 
-    def __init__(self, bootstrap: str | Sequence[str], *, runtime: Runtime | None = None) -> None:
-        places = endpoints(bootstrap)
+    def __init__(
+        self, bootstrap: Bootstrap | None = None, *, access: AccessFile | None = None, runtime: Runtime | None = None
+    ) -> None:
+        access = chosen_access(bootstrap, access)
+        places = endpoints(access.bootstrap)
         self._callbacks = _TraceRecorder()
-        self._open(ForkGuard("tracer"), runtime, self._callbacks.end, lambda: TracerActor(places, self._callbacks))
+        self._open(
+            ForkGuard("tracer"), access, runtime, self._callbacks.end, lambda: TracerActor(places, self._callbacks)
+        )
 
     def trace(self, topic: str, partition: int = 0, size: int = 100, timeout: float = 10.0) -> RecordTrace:
         """Send one record of `size` bytes and follow it. Raises UnknownTopic, Refused or DeliveryTimeout."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from math import inf
 from random import Random
 
 from ..actors.clients.leadership_cache import LeadershipCache
@@ -17,13 +18,17 @@ from ..actors.kernel import Actor, Incarnation, Message
 from ..actors.messages.leadership import TOPIC_LEADERSHIP
 from ..actors.node import Node
 from ..storage.disk.memory import MemoryDisk
-from ..transport.clock import now_and_application_wall
+from ..transport.clock import monotonic, now_and_application_wall
 from ..transport.codec import AnotherVersion
 from ..transport.node_loop import CLIENT, Ending, NodeLoop
+from ..transport.zmq_sockets.handshakes import Refusal
+from .access import Access, refusal_sentence
 from .errors import BarnabasError, ForkedClient
 from .internals.descriptor_shares import DescriptorShare
 from .internals.fork_guard import forks
 from .internals.green_threads import refuse_green_threads
+
+REFUSED_PATIENCE = 1.0  # seconds for which an impatient client waits for another node to accept it
 
 
 class ZeroMqRuntime:
@@ -31,7 +36,9 @@ class ZeroMqRuntime:
     `on_failure` with a sentence.
     """
 
-    def __init__(self, on_failure: Callable[[str], None] = lambda sentence: None) -> None:
+    def __init__(self, on_failure: Callable[[str], None] = lambda sentence: None, access: Access | None = None) -> None:
+        self._access = access or Access("")
+        self._refusals: dict[str, str] = {}  # a sentence for each endpoint that refuses this client
         self._on_failure = on_failure
         self._forks = forks()
         self._node_loop: NodeLoop | None = None
@@ -39,6 +46,7 @@ class ZeroMqRuntime:
         self._leadership: LeadershipCache | None = None
         self._followed: list[str] = []  # the endpoints of the metadata broadcasts that this client is subscribed to
         self._failure = ""
+        self._refused_at = inf  # the time of the first refusal
 
     def start(self, make: Callable[[], Actor]) -> None:
         """Create the actor, and start to run it in a thread. Raises BarnabasError if descriptors are lacking."""
@@ -49,7 +57,7 @@ class ZeroMqRuntime:
         self._leadership = leadership if isinstance(leadership, LeadershipCache) else None
         random = Random()
         node = Node(CLIENT, Incarnation(random.getrandbits(62) | 1), MemoryDisk(random), random, {CLIENT: actor})
-        share = DescriptorShare()
+        share = DescriptorShare(secure=self._access.keys is not None)
         frugal = share.context is not None
         self._node_loop = NodeLoop(
             node,
@@ -60,6 +68,8 @@ class ZeroMqRuntime:
             on_turn=None if frugal else self._follow,
             on_another_version=self._refused,
             on_redirected=self._redirected,
+            on_refused=self._not_admitted,
+            keys=self._access.keys,
         )
         self._thread = threading.Thread(
             target=self._run, args=(self._node_loop, share), name=f"barnabas {type(actor).__name__}", daemon=True
@@ -104,6 +114,22 @@ class ZeroMqRuntime:
                 f"{endpoint} is a port for Kafka clients; this client needs {native}, and no broker answers there"
             )
 
+    def _not_admitted(self, endpoint: str, refusal: Refusal | None) -> None:
+        if refusal is None:
+            self._refusals.pop(endpoint, None)
+        else:
+            self._refusals[endpoint] = refusal_sentence(self._access, endpoint, refusal)
+        if self._leadership is not None:
+            self._leadership.why_silent = next(iter(self._refusals.values()), "")
+            if self._access.impatient and not self._leadership.answered and refusal not in (None, Refusal.NOT_LOADED):
+                self._give_up(self._refusals[endpoint])
+
+    def _give_up(self, sentence: str) -> None:
+        self._refused_at = min(self._refused_at, monotonic())
+        if monotonic() - self._refused_at >= REFUSED_PATIENCE and self._node_loop is not None:
+            self._failure = sentence
+            self._node_loop.close()
+
     def _refused(self, place: str, error: AnotherVersion) -> None:
         if self._leadership is not None:
             self._leadership.why_silent = (
@@ -120,6 +146,8 @@ class ZeroMqRuntime:
             share.release()
         if ended.how is not Ending.CLOSED:
             self._fail(ended.reason)
+        elif self._failure:
+            self._on_failure(self._failure)
 
     def _fail(self, reason: str) -> None:
         self._failure = f"this client has failed: {reason}"

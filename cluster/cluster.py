@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Self
 from msgspec.structs import replace
 
 from ..client import Admin, Consumer, Producer
+from ..client.access import Access
 from ..client.arguments import FOREVER, ConfigValue, as_amount
 from ..client.errors import BarnabasError, UnknownGroup
 from ..client.internals.fork_guard import ForkGuard, forks
@@ -30,13 +31,15 @@ from ..client.internals.signatures import checked
 from ..transport.clock import monotonic
 from .config.broker_configs import with_like, with_topic_defaults
 from .config.loading import ClusterConfig, load, local
-from .config.overrides import Topics, with_broker_configs, with_registry, with_topics
+from .config.overrides import Topics, with_broker_configs, with_registry, with_secure, with_topics
 from .config.settings import Faults, Like, LinkKind
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
+from .directory.own_secrets import own_access
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
+from .directory.securing import is_secure
 from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
 from .launch.readiness import await_committed, await_failover, await_in_sync, loaded_groups
-from .launch.start_topics import create_topics
+from .launch.start_topics import create_all, has_work
 from .launch.startup import can_serve
 from .launch.supervisor import choosing_ports, prepare
 from .snapshots import Snapshot, check_usable, copy_identities, fork_config, load_into, save
@@ -83,6 +86,7 @@ class Cluster:
         topics: Topics | None = None,
         like: Like | None = None,
         registry: bool = False,
+        secure: bool | None = None,
     ) -> None:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults`, `like` and
         `broker_configs` override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
@@ -92,6 +96,10 @@ class Cluster:
         the keys of [[topic]], `{"users": {"partitions": 3, "configs": {"cleanup.policy": "compact"}}}`.
 
         `registry` adds a schema registry as one more node, unless `config` has one.
+
+        With `secure=True` all connections are encrypted, clients must log in, and ACLs deny by default. The start
+        writes keys and certificates to `directory / "secrets"`, and creates the super user "admin". A cluster in `data`
+        that was secure stays so, unless `secure` is False.
         """
         self._has_config = config is not None
         if config is None:
@@ -104,6 +112,9 @@ class Cluster:
             config = replace(config, cluster=replace(config.cluster, links=links))
         if faults is not None:
             config = replace(config, cluster=replace(config.cluster, faults=faults))
+        if secure is not None:
+            config = with_secure(config, secure=secure)
+        self._secure = secure
         if registry:
             config = with_registry(config)
         if topics:
@@ -143,7 +154,7 @@ class Cluster:
             if self._origin is not None:
                 check_usable(self._origin)
                 copy_identities(self._origin, directory)
-            self._formatted = prepare(self._configured(directory))
+            self._formatted = prepare(self._configured(directory), opening=self._secure is False)
             hosting = ProcessBackend if self._isolation == "process" else ThreadBackend
             self._backend = hosting(self._formatted, temporary=temporary)
             if self._origin is None:
@@ -157,15 +168,17 @@ class Cluster:
             raise
 
     def _create_topics(self) -> None:
-        if self._config.topics:
-            for difference in create_topics(self._own_admin(), self._config.topics).differences:
+        if has_work(self.formatted):
+            for difference in create_all(self._own_admin(), self.formatted).differences:
                 warnings.warn(difference, RuntimeWarning, stacklevel=2)
 
     def _configured(self, directory: Path) -> ClusterConfig:
-        """Return the configuration to start. Without a cluster file, it keeps the topic defaults and the pinned level
-        of the last start.
+        """Return the configuration to start. Without a cluster file, it keeps the topic defaults, the pinned level
+        and the security of the last start.
         """
         config = self._config.with_data(str(directory))
+        if not self._has_config and self._secure is None and is_secure(directory):
+            config = with_secure(config, secure=True)
         before = None if self._has_config else read_formatted(directory)
         if before is None:
             return config
@@ -291,6 +304,11 @@ class Cluster:
         return self.formatted.bootstrap
 
     @property
+    def access(self) -> Access:
+        """The same addresses, with the cluster's own key if it is secure. `Producer(cluster.access)` may do all."""
+        return own_access(self.formatted)
+
+    @property
     def kafka(self) -> str:
         """The bootstrap servers for any Kafka client: "127.0.0.1:PORT,...". Raises NotPossible if there are none."""
         if not self.formatted.kafka:
@@ -320,15 +338,15 @@ class Cluster:
 
     def admin(self) -> Admin:
         """Create an admin client. The caller closes it."""
-        return Admin(self.bootstrap)
+        return Admin(self.access)
 
     def producer(self, *, acks: int | str = "all", linger_ms: int = 5, idempotent: bool = True) -> Producer:
-        """Create a producer. The caller closes it. For other options create a `Producer(cluster.bootstrap, ...)`."""
-        return Producer(self.bootstrap, acks=acks, linger_ms=linger_ms, idempotent=idempotent)
+        """Create a producer. The caller closes it. For other options create a `Producer(cluster.access, ...)`."""
+        return Producer(self.access, acks=acks, linger_ms=linger_ms, idempotent=idempotent)
 
     def consumer(self, topics: str | Sequence[str] | None = None, **options: Any) -> Consumer:  # noqa: ANN401
         """Create a consumer of these topics. The caller closes it. `Consumer` describes options such as `group=`."""
-        return Consumer(self.bootstrap, topics, **options)
+        return Consumer(self.access, topics, **options)
 
     def create_topic(
         self, name: str, partitions: int = -1, replication: int = -1, configs: Mapping[str, ConfigValue] | None = None

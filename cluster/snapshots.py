@@ -28,6 +28,7 @@ from .directory.formatting import data_names
 from .directory.layout import ClusterRefused, FormattedCluster
 from .directory.metadata_counters import advance_counters, newest_image
 from .directory.moved_addresses import record_move
+from .directory.secret_files import SecretFiles
 from .directory.temporary_directories import DirectoryRemover
 from .launch.backends import Isolation
 
@@ -69,6 +70,7 @@ def check_usable(snapshot: object) -> None:
 def save(snapshot: Snapshot) -> None:
     """Fill a new snapshot. No node of its cluster may be running."""
     config = snapshot.source.config
+    _copy_secrets(snapshot, snapshot.source.directory, snapshot.directory)
     for node in config.nodes:
         directory = config.data_of(node)
         _copy(directory, data_names(directory), snapshot.directory / f"node-{node.id}")
@@ -119,9 +121,16 @@ def _keep_highest_id(source: Path, target: Path) -> None:
 
 
 def copy_identities(snapshot: Snapshot, directory: Path) -> None:
-    """Give the nodes of a fork their identities, which is all that formatting needs."""
+    """Give the nodes of a fork their identities and secrets, which is all that formatting needs."""
+    _copy_secrets(snapshot, snapshot.directory, directory)
     for node in snapshot.source.config.nodes:
         _copy(snapshot.directory / f"node-{node.id}", {IDENTITY}, directory / f"node-{node.id}")
+
+
+def _copy_secrets(snapshot: Snapshot, source: Path, target: Path) -> None:
+    """Only the owner can enter `target`, which is a temporary directory."""
+    if snapshot.source.config.cluster.secure:
+        shutil.copytree(SecretFiles(source).directory, SecretFiles(target).directory)
 
 
 def fork_config(snapshot: Snapshot) -> ClusterConfig:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from ..client import AsyncAdmin, AsyncConsumer, AsyncProducer
+from ..client.access import Bootstrap
 from ..client.errors import BarnabasError, OffsetOutOfRange, TopicExists, UnknownTopic
 from . import records
 from .errors import Code, RegistryError
@@ -33,7 +34,7 @@ class _Unusable(BarnabasError):
 class SchemaLog:
     """`subjects` is complete while `loaded` is set. `replication` is for a new topic; -1: the cluster's default."""
 
-    def __init__(self, bootstrap: str, replication: int) -> None:
+    def __init__(self, bootstrap: Bootstrap, replication: int) -> None:
         self._bootstrap, self._replication = bootstrap, replication
         self.subjects = Subjects()
         self.loaded = asyncio.Event()

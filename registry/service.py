@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 
+from ..client.access import Bootstrap
 from ..transport.http_server import Request, Response
 from .calls import Call
 from .changes import Changes, OnChange
@@ -31,7 +32,7 @@ class RegistryService:
     """Create it on the node's event loop. `directory` is the node's. `replication` is for a new topic."""
 
     def __init__(
-        self, bootstrap: str, directory: Path, on_change: OnChange = lambda *change: None, replication: int = -1
+        self, bootstrap: Bootstrap, directory: Path, on_change: OnChange = lambda *change: None, replication: int = -1
     ) -> None:
         self._log, lookup = SchemaLog(bootstrap, replication), Lookup()
         self._changes = Changes(self._log, lookup, directory, on_change)

@@ -40,7 +40,7 @@ from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
 from math import inf
-from typing import NamedTuple, Protocol, cast
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
 
 from ..actors.kernel import Address, Event, Incarnation, Message, Millis
 from ..actors.messages.envelope import Envelope
@@ -49,9 +49,14 @@ from ..storage.disk.interface import Flushable, Generation, JobId, StorageError
 from .background_work import BackgroundWork
 from .clock import monotonic, monotonic_ns, now_and_wall
 from .codec import AnotherVersion, ProtocolError
+from .zmq_sockets.handshakes import Refusal
 from .zmq_sockets.options import SharedContext
 from .zmq_sockets.send_budget import Counters
 from .zmq_sockets.sockets import Sockets
+
+if TYPE_CHECKING:  # only secure clusters load them
+    from .zmq_sockets.admission import Doorkeeper
+    from .zmq_sockets.curve import CurveKeys
 
 TURN_MESSAGES = 64
 TURN_SECONDS = 0.005
@@ -162,6 +167,8 @@ class NodeLoop:
     watch                endpoints of peers whose death must be detected; `watch()` adds more
     watch_all            detect the death of every peer that this node sends requests to
     shared_context       a ZeroMQ context that the caller ends. Descriptors are scarce then, so uvloop is not used
+    keys                 the keys for a secure cluster; None if the cluster is not secure
+    doorkeeper           knows the keys of users, and gets refused handshakes; needed for `bind` with `keys`
     listener             the listener for Kafka clients
     clocks               reads the monotonic clock and the wall clock for each input
     on_turn              called on the loop after each turn. It can read what the actors have learned, and subscribe or
@@ -170,6 +177,8 @@ class NodeLoop:
     on_another_version   called when a peer runs another release, with its endpoint and the error; by default this is
                          logged
     on_redirected        called when an endpoint is a Kafka port, with the endpoint and the one that replaces it
+    on_refused           called when a peer refuses a handshake, with its endpoint and the reason, and with None when it
+                         accepts one again; by default each reason is logged once
     log                  writes text for people, such as tracebacks
     signals              signal number -> function to call on the loop; only if `run` is called in the main thread
     """
@@ -188,6 +197,8 @@ class NodeLoop:
         shared_context: SharedContext | None = None,
         insecure: bool = False,
         dial: Mapping[str, str] | None = None,
+        keys: CurveKeys | None = None,
+        doorkeeper: Doorkeeper | None = None,
         listener: ClientListener | None = None,
         clocks: Callable[[], tuple[Millis, Millis]] = now_and_wall,
         on_start: Callable[[NodeLoop], None] = _nothing,
@@ -197,6 +208,7 @@ class NodeLoop:
         on_stop: Callable[[Ended], None] = _nothing,
         on_another_version: Callable[[str, AnotherVersion], None] | None = None,
         on_redirected: Callable[[str, str], None] = _nothing,
+        on_refused: Callable[[str, Refusal | None], None] | None = None,
         log: Callable[[str], None] = _to_stderr,
         signals: Mapping[int, Callable[[], None]] | None = None,
     ) -> None:
@@ -214,6 +226,8 @@ class NodeLoop:
         self._shared_context = shared_context
         self._insecure = insecure
         self._dial = dict(dial or {})
+        self._keys = keys
+        self._doorkeeper = doorkeeper
         self._listener = listener
         self._clocks = clocks
         self._on_start = on_start
@@ -223,7 +237,10 @@ class NodeLoop:
         self._on_stop = on_stop
         self._on_another_version = on_another_version or self._log_another_version
         self._on_redirected = on_redirected
-        self._refused: set[tuple[str, str]] = set()  # endpoints and versions that were already reported
+        self._on_refused = on_refused or self._log_refusal
+        self._refused: set[tuple[str, str]] = (
+            set()
+        )  # endpoints with the versions or refusals that were already reported
         self._undecodable: set[str] = set()  # origins that were already reported
         self._log = log
         self._signals = dict(signals or {})
@@ -310,6 +327,8 @@ class NodeLoop:
             insecure=self._insecure,
             dial=self._dial,
             shared_context=self._shared_context,
+            keys=self._keys,
+            doorkeeper=self._doorkeeper,
         )
         try:
             if self.ended is None:
@@ -391,9 +410,9 @@ class NodeLoop:
             if (sockets.readable or (idle and sockets.touched and sockets.settle())) and not self.ended:
                 idle = False
                 if received := sockets.receive():
-                    envelope, origin = received
+                    envelope, origin, caller = received
                     now, wall = self._clocks()
-                    node.deliver(envelope, origin, now, wall)
+                    node.deliver(envelope, origin, now, wall, caller)
                     at = self._handled(node, at, envelope.body)
             if idle or self.ended or at - began > TURN_SECONDS:
                 break
@@ -509,6 +528,10 @@ class NodeLoop:
         """An endpoint has turned out to be a Kafka port."""
         self._on_redirected(endpoint, native)
 
+    def refused_by(self, endpoint: str, refusal: Refusal | None) -> None:
+        """A peer has refused a handshake, or accepts them again (None)."""
+        self._on_refused(endpoint, refusal)
+
     def another_version(self, endpoint: str, error: AnotherVersion) -> None:
         """A peer runs another release. Report it once."""
         if (endpoint, error.version) not in self._refused and len(self._refused) < MOST_REFUSALS:
@@ -540,6 +563,13 @@ class NodeLoop:
 
     def _log_another_version(self, place: str, error: AnotherVersion) -> None:
         self._log(f"refused {place}: {error}. These releases speak different protocols.")
+
+    def _log_refusal(self, endpoint: str, refusal: Refusal | None) -> None:
+        if refusal is None or (refusal is Refusal.OTHER_CLUSTER and endpoint in self._dial):
+            return  # a proxy also ends handshakes while its node is down
+        if (endpoint, refusal.name) not in self._refused and len(self._refused) < MOST_REFUSALS:
+            self._refused.add((endpoint, refusal.name))
+            self._log(f"the node at {endpoint} {refusal.value}. All nodes need the same `secure` and the same secrets.")
 
     def _peer_gone(self, endpoint: str) -> None:
         if self.ended is None:

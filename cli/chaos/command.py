@@ -142,6 +142,7 @@ def run_blow(arguments: argparse.Namespace) -> int:
 
     from ...client import Admin
     from ...cluster.directory.discovery import find
+    from ...cluster.directory.own_secrets import own_access
     from .targets import FaultTarget, parse, resolve
 
     formatted = find(data_of(arguments))
@@ -151,7 +152,7 @@ def run_blow(arguments: argparse.Namespace) -> int:
         if not isinstance(target, FaultTarget):
             raise WrongUsage(target)
     chance = Random(arguments.seed)
-    with Admin(formatted.bootstrap) as admin:
+    with Admin(own_access(formatted)) as admin:
         nodes = [resolve(target, injector, admin, chance) for target in targets if isinstance(target, FaultTarget)]
     if arguments.verb == "continue":
         from ...cluster.faults.injector import NodeFault

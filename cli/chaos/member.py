@@ -1,6 +1,6 @@
 """A member of a consumer group, in its own process, so that it can be killed at any moment.
 
-    python -m barnabas.cli.chaos.member BOOTSTRAP GROUP TOPIC NAME FILE
+    python -m barnabas.cli.chaos.member DATA GROUP TOPIC NAME FILE
 
 It reads its assigned partitions and commits its offsets. It writes each operation to the file at once, in the format of
 `simulation.history`, and also when it got and gave up each partition (`Held`). On SIGTERM it leaves the group before it
@@ -14,12 +14,15 @@ import signal
 import sys
 import time
 from collections.abc import Sequence
+from pathlib import Path
 from types import FrameType
 
 import msgspec
 
 from ...client import Consumer, TopicPartition
 from ...client.errors import BarnabasError
+from ...cluster.directory.discovery import existing
+from ...cluster.directory.own_secrets import own_access
 from ...simulation.history import Op, dump
 
 COMMIT_EVERY = 0.3  # seconds
@@ -38,7 +41,7 @@ class Held(msgspec.Struct, frozen=True, tag_field="held", tag=True):
 class MemberProgram:
     """The consumer of this process and its file."""
 
-    def __init__(self, bootstrap: str, group: str, topic: str, name: str, path: str) -> None:
+    def __init__(self, data: str, group: str, topic: str, name: str, path: str) -> None:
         self._name = name
         self._group = group
         self._file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
@@ -46,7 +49,7 @@ class MemberProgram:
         self._next: dict[TopicPartition, int] = {}  # the offsets to commit
         self._held: set[TopicPartition] = set()
         self._consumer = Consumer(
-            bootstrap, topic, group=group, start="earliest", auto_commit=False,
+            own_access(existing(Path(data))), topic, group=group, start="earliest", auto_commit=False,
             on_assigned=self._given, on_revoked=self._taken, on_lost=self._lost,
         )  # fmt: skip
 

@@ -29,8 +29,8 @@ SETTLED_WITHIN = 60.0
 class Members:
     """The members of the group; see the description of this module."""
 
-    def __init__(self, bootstrap: str, part: MembersPart, directory: Path, seed: int) -> None:
-        self._bootstrap = bootstrap
+    def __init__(self, data: Path, part: MembersPart, directory: Path, seed: int) -> None:
+        self._data = data  # of the cluster
         self._part = part
         self._directory = directory
         self._chance = Random(f"{seed}/members")
@@ -104,7 +104,7 @@ class Members:
         self._count += 1
         name = f"m{self._count}"
         history = str(self._directory / f"{name}.jsonl")
-        command = python_module("cli.chaos.member", self._bootstrap, GROUP, TOPIC, name, history)
+        command = python_module("cli.chaos.member", str(self._data), GROUP, TOPIC, name, history)
         self._living[name] = subprocess.Popen(**command, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def _churn(self) -> None:

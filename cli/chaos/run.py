@@ -83,13 +83,13 @@ class _Run:
         replication = min(part.replication, len(self.cluster.formatted.config.brokers))
         self.cluster.create_topic(TOPIC, part.partitions, replication, configs)
         self.cluster.await_isr(TOPIC)
-        workload = ClientWorkload(self.cluster.bootstrap, part, self.record, self.seed)
+        workload = ClientWorkload(self.cluster.access, part, self.record, self.seed)
         planned = plan(scenario, self.seed, self.injector.nodes)
         self._say(f"{len(self.injector.nodes)} nodes, {part.rate} records a second, {len(planned)} faults planned")
         with self.cluster.admin() as admin:
             self.injector = FaultInjector(self.cluster.formatted, self._restart, lambda *which: _elect(admin, *which))
             striker = FaultRunner(self.injector, admin, self.directory / "faults.jsonl", self._say)
-            members = Members(self.cluster.bootstrap, scenario.members, self.directory / "members", self.seed)
+            members = Members(self.cluster.directory, scenario.members, self.directory / "members", self.seed)
             settled: float | None = 0.0
             workload.start()
             try:

@@ -14,6 +14,7 @@ from pathlib import Path
 from random import Random
 
 from ...client import Consumer, Producer, SendFuture, TopicPartition
+from ...client.access import Bootstrap
 from ...client.errors import BarnabasError, UnknownOutcome
 from ...simulation.history import Op, Outcome, dump
 from .scenario import TOPIC, WorkloadPart
@@ -61,7 +62,7 @@ class OperationLog:
 class ClientWorkload:
     """All clients. Call `start`, then `stop`, then `read_all`."""
 
-    def __init__(self, bootstrap: str, part: WorkloadPart, record: OperationLog, seed: int) -> None:
+    def __init__(self, bootstrap: Bootstrap, part: WorkloadPart, record: OperationLog, seed: int) -> None:
         self._bootstrap = bootstrap
         self._part = part
         self.record = record

@@ -17,9 +17,11 @@ from ...transport.endpoints import host_and_port, is_address
 
 if TYPE_CHECKING:
     from ...client import Admin
+    from ...client.access import Access
     from ...cluster.directory.layout import FormattedCluster
 
 BOOTSTRAP = "BARNABAS_BOOTSTRAP"
+ACCESS = "BARNABAS_ACCESS"
 DATA_VARIABLE = "BARNABAS_DATA"
 DATA = "barnabas-data"
 PATHS = ("CONFIG", "DIR", "FILE", "PLAN", "SCENARIO")  # the metavars of arguments that may be paths
@@ -123,6 +125,7 @@ def _suggestion(word: str, known: Iterable[str]) -> str:
 def add_cluster(parser: Parser) -> None:
     """Add the options that find the cluster."""
     parser.add_argument("--bootstrap", metavar="HOST:PORT,...", help=f"brokers of the cluster (default: ${BOOTSTRAP})")
+    parser.add_argument("--access", metavar="FILE", help=f"the access file for a secure cluster (default: ${ACCESS})")
     add_data(parser)
 
 
@@ -137,28 +140,43 @@ def add_json(parser: Parser) -> None:
 
 def elsewhere(arguments: argparse.Namespace) -> bool:
     """Return whether the arguments name a cluster by its address, and not by a data directory on this machine."""
-    if arguments.bootstrap is not None or arguments.data is not None or not os.environ.get(BOOTSTRAP):
-        return arguments.bootstrap is not None
+    if arguments.bootstrap is not None or arguments.access is not None:
+        return True
+    if arguments.data is not None or not os.environ.get(BOOTSTRAP):
+        return arguments.data is None and bool(os.environ.get(ACCESS))
     from ...cluster.directory.layout import read_formatted
 
     here = read_formatted(data_of(arguments)) if given_data(arguments) else None  # `barnabas run` sets both variables
     return here is None or here.bootstrap != os.environ[BOOTSTRAP]
 
 
-def bootstrap_of(arguments: argparse.Namespace) -> str:
-    """Return the bootstrap address, from --bootstrap, --data, the environment, or the cluster that runs in the default
-    directory.
+def access_of(arguments: argparse.Namespace) -> "Access":
+    """Return the addresses and keys of the cluster: from --bootstrap, --data and --access, else from the environment,
+    else those of the cluster that runs in the default directory. A data directory gives the cluster's own key.
     """
+    from dataclasses import replace
+
+    from ...client.access import Access
+
     given: str | None = arguments.bootstrap
-    if given is None and arguments.data is None:
+    file: str | None = arguments.access
+    if given is None and arguments.data is None and file is None:
         given = os.environ.get(BOOTSTRAP) or None
-    if given is None:
-        return running(arguments).bootstrap
+    if file is None and (arguments.data is None or given is not None):
+        file = os.environ.get(ACCESS) or None
+    if file is None and (given is None or not elsewhere(arguments)):
+        from ...cluster.directory.own_secrets import own_access
+
+        return replace(own_access(running(arguments)), impatient=True)
+    if given is None and arguments.data is not None:
+        given = running(arguments).bootstrap
+    access = Access("") if file is None else Access.read(file)
+    given = access.bootstrap if given is None else given
     for place in given.split(","):
         if not is_address(place.strip()):
             raise WrongUsage(f"`{place.strip()}` is not an address, expected HOST:PORT, or several with commas between")
     _knock(given)
-    return given
+    return replace(access, bootstrap=given, impatient=True)
 
 
 def _knock(bootstrap: str) -> None:
@@ -179,10 +197,10 @@ def _knock(bootstrap: str) -> None:
 
 def admin_of(arguments: argparse.Namespace) -> "Admin":
     """Return an admin client for the cluster. The caller closes it."""
-    bootstrap = bootstrap_of(arguments)
+    access = access_of(arguments)
     from ...client import Admin
 
-    return Admin(bootstrap)
+    return Admin(access)
 
 
 def given_data(arguments: argparse.Namespace) -> str | None:

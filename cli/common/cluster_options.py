@@ -35,6 +35,11 @@ def add_cluster_options(parser: Parser) -> None:
     parser.add_argument(
         "--registry-port", type=positive, metavar="PORT", help="the same, at this port (default: a free port)"
     )
+    parser.add_argument(
+        "--secure",
+        action=argparse.BooleanOptionalAction,
+        help="encrypt all connections, demand logins, and deny what no ACL allows; --no-secure opens a secure cluster",
+    )
     parser.add_argument("--chaos", action="store_true", help="allow all faults, and connect the nodes through a proxy")
 
 
@@ -63,10 +68,12 @@ def is_shipped(name: str | None) -> bool:
 
 
 def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":
-    """Apply --kafka, --topic, --like, --registry and --chaos."""
+    """Apply --kafka, --topic, --like, --registry, --secure and --chaos."""
     from ...cluster.config.broker_configs import with_like
-    from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_registry, with_topics
+    from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_registry, with_secure, with_topics
 
+    if arguments.secure is not None:
+        config = with_secure(config, secure=arguments.secure)
     if arguments.like is not None:
         config = with_like(config, arguments.like)
     if arguments.topic:

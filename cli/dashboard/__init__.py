@@ -6,9 +6,10 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..common.arguments import Commands, WrongUsage, add_cluster, bootstrap_of, data_of, elsewhere
+from ..common.arguments import Commands, WrongUsage, access_of, add_cluster, data_of, elsewhere
 
 if TYPE_CHECKING:
+    from ...client.access import Access
     from ...cluster.directory.layout import FormattedCluster
     from .screen import Screen
 
@@ -74,16 +75,17 @@ def run_dashboard(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _where(arguments: argparse.Namespace) -> "tuple[str, FormattedCluster | None]":
+def _where(arguments: argparse.Namespace) -> "tuple[Access, FormattedCluster | None]":
     """Return the bootstrap address, and the cluster if it is on this machine. A local cluster need not run: the user
     can start it from the dashboard.
     """
     from ...cluster.directory.discovery import existing
+    from ...cluster.directory.own_secrets import own_access
 
     if elsewhere(arguments):
-        return bootstrap_of(arguments), None
+        return access_of(arguments), None
     formatted = existing(data_of(arguments))
-    return formatted.bootstrap, formatted
+    return own_access(formatted), formatted
 
 
 def write(screen: "Screen", path: Path) -> None:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from ...actors.messages.group_admin import GroupDescription
 from ...client import Admin
+from ...client.access import Bootstrap
 from ...client.errors import BarnabasError
 from ...client.group_admin import GroupLag, total_lag
 
@@ -78,7 +79,7 @@ def look(admin: Admin) -> list[GroupView]:
 class GroupWatch:
     """The thread that describes groups. It starts on the first use."""
 
-    def __init__(self, bootstrap: str, wake: Callable[[], None]) -> None:
+    def __init__(self, bootstrap: Bootstrap, wake: Callable[[], None]) -> None:
         self._bootstrap = bootstrap
         self._wake = wake
         self._wanted = threading.Event()

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from ...actors.clients.observer import Fact, MetricsReported, NodeDied
+from ...client.access import Bootstrap
 from ...client.observer import Observer
 from ...cluster.directory.event_file import Tails
 from ...cluster.directory.process_usage import ProcessUsages
@@ -45,7 +46,7 @@ class Watching:
     news.
     """
 
-    def __init__(self, bootstrap: str, formatted: FormattedCluster | None, wake: Callable[[], None]) -> None:
+    def __init__(self, bootstrap: Bootstrap, formatted: FormattedCluster | None, wake: Callable[[], None]) -> None:
         seats = []
         self._formatted = formatted
         self._client_events = Tails({})
@@ -107,7 +108,7 @@ def now_ms() -> int:
     return monotonic_ns() // 1_000_000
 
 
-def watch(bootstrap: str, formatted: FormattedCluster | None) -> int:
+def watch(bootstrap: Bootstrap, formatted: FormattedCluster | None) -> int:
     """Run the dashboard until the user quits."""
     with ExitStack() as stack:
         terminal = stack.enter_context(Terminal())
@@ -149,7 +150,9 @@ def _loop(terminal: Terminal, watching: Watching, controls: Controls | None) -> 
             shown = (looking, size, room.version)
 
 
-def snapshot(bootstrap: str, formatted: FormattedCluster | None, looking: ViewState, size: tuple[int, int]) -> Screen:
+def snapshot(
+    bootstrap: Bootstrap, formatted: FormattedCluster | None, looking: ViewState, size: tuple[int, int]
+) -> Screen:
     """Return the screen when all nodes have answered and there are rates."""
     woken = threading.Event()
     watching = Watching(bootstrap, formatted, woken.set)

@@ -21,7 +21,7 @@ def log(stage: LessonStage) -> None:
         """
     )
     stage.write(topic, [(None, f"event {number}") for number in range(5)])
-    with Consumer(stage.cluster.bootstrap, topic) as ada, Consumer(stage.cluster.bootstrap, topic) as bob:
+    with Consumer(stage.cluster.access, topic) as ada, Consumer(stage.cluster.access, topic) as bob:
         first, second = values(take(ada, 5)), values(take(bob, 5))
         stage.did(f"the first reader got {', '.join(first)}")
         stage.did(f"the second reader got {', '.join(second)}")
@@ -62,7 +62,7 @@ def expiry(stage: LessonStage) -> None:
         """
     )
     place = TopicPartition(forgetful, 0)
-    with Producer(stage.cluster.bootstrap) as producer, Consumer(stage.cluster.bootstrap, forgetful) as consumer:
+    with Producer(stage.cluster.access) as producer, Consumer(stage.cluster.access, forgetful) as consumer:
         for topic in (forgetful, lasting):
             for number in range(10):
                 producer.send(topic, f"event {number}").result(PATIENCE)
@@ -118,7 +118,7 @@ def dumb(stage: LessonStage) -> None:
     )
     poem = "So much depends upon a red wheelbarrow. " * 50
     strange = bytes(range(256)) * 4
-    with Producer(stage.cluster.bootstrap, compression="zstd") as producer:
+    with Producer(stage.cluster.access, compression="zstd") as producer:
         producer.send(topic, poem)
         producer.send(topic, strange, key=b"\xff\x00")
         producer.flush(PATIENCE)

@@ -29,7 +29,7 @@ def replication(stage: LessonStage) -> None:
     took = stage.until(lambda: len({path.read_bytes() for path in files}) == 1)
     stage.did(f"each of the three files has {files[0].stat().st_size} bytes")
     stage.check("the three copies are equal, byte for byte", took is not None)
-    with Tracer(stage.cluster.bootstrap) as tracer:
+    with Tracer(stage.cluster.access) as tracer:
         tracer.trace(topic)
         way = tracer.trace(topic)
     for step in way.steps:
@@ -50,7 +50,7 @@ def high_watermark(stage: LessonStage) -> None:
         consumer can read it until the follower has it too.
         """
     )
-    with Consumer(stage.cluster.bootstrap, topic) as consumer:
+    with Consumer(stage.cluster.access, topic) as consumer:
         stage.write(topic, [(None, "before")])
         take(consumer, 1)
         stage.cluster.pause(follower)
@@ -80,7 +80,7 @@ def acks(stage: LessonStage) -> None:
         """
     )
     choices: tuple[int | str, ...] = (0, 1, "all")
-    producers = {choice: Producer(stage.cluster.bootstrap, acks=choice, linger_ms=0) for choice in choices}
+    producers = {choice: Producer(stage.cluster.access, acks=choice, linger_ms=0) for choice in choices}
 
     def times(what: str, of: tuple[int | str, ...]) -> dict[int | str, float]:
         took = {}
@@ -147,7 +147,7 @@ def failover(stage: LessonStage) -> None:
         """
     )
     times: list[float] = []  # times of acknowledgements
-    with Producer(stage.cluster.bootstrap, linger_ms=0) as producer:
+    with Producer(stage.cluster.access, linger_ms=0) as producer:
 
         def told(future: SendFuture) -> None:
             if future.exception() is None:
@@ -184,7 +184,7 @@ def minimum(stage: LessonStage) -> None:
     try:
         stage.until(lambda: victim not in stage.cluster.isr(topic, 0))
         refused = ""
-        with Producer(stage.cluster.bootstrap, delivery_timeout_ms=1_500) as producer:
+        with Producer(stage.cluster.access, delivery_timeout_ms=1_500) as producer:
             try:
                 producer.send(topic, "too few").result(PATIENCE)
             except BarnabasError as error:

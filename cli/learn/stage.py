@@ -85,7 +85,7 @@ class LessonStage:
         """Write records (key, value) one after the other, and wait for each acknowledgement. Return their partitions
         and offsets.
         """
-        with Producer(self.cluster.bootstrap, acks=acks, linger_ms=0) as producer:
+        with Producer(self.cluster.access, acks=acks, linger_ms=0) as producer:
             places = []
             for key, value in events:
                 sent = producer.send(topic, value, key).result(PATIENCE)
@@ -94,7 +94,7 @@ class LessonStage:
 
     def read(self, topic: str, count: int) -> list[ConsumerRecord]:
         """Read this many records of a topic from the beginning, or fewer if no more arrive in time."""
-        with Consumer(self.cluster.bootstrap, topic) as consumer:
+        with Consumer(self.cluster.access, topic) as consumer:
             return take(consumer, count)
 
     def describe(self, topic: str) -> TopicDescription:

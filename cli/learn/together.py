@@ -59,7 +59,7 @@ def streams(stage: LessonStage) -> None:
     over = threading.Event()
 
     def square() -> None:
-        with Consumer(stage.cluster.bootstrap, numbers) as consumer, Producer(stage.cluster.bootstrap) as producer:
+        with Consumer(stage.cluster.access, numbers) as consumer, Producer(stage.cluster.access) as producer:
             while not over.is_set():
                 for record in consumer.poll(0.1):
                     number = int(record.value or b"0")
@@ -88,10 +88,10 @@ def groups(stage: LessonStage) -> None:
         one gives up half of them. When the second one leaves, the first one gets them back.
         """
     )
-    with Consumer(stage.cluster.bootstrap, topic, group="learners") as ada:
+    with Consumer(stage.cluster.access, topic, group="learners") as ada:
         alone = _settle(stage, lambda: (_share(ada),), lambda shares: len(shares[0]) == 6)
         stage.did(f"the first member reads the partitions {sorted(alone[0])}")
-        with Consumer(stage.cluster.bootstrap, topic, group="learners") as bob:
+        with Consumer(stage.cluster.access, topic, group="learners") as bob:
             began = time.monotonic()
             both = _settle(stage, lambda: (_share(ada), _share(bob)), _even)
             joined = seconds(time.monotonic() - began)
@@ -119,7 +119,7 @@ def progress(stage: LessonStage) -> None:
     stage.write(topic, [(None, f"event {number}") for number in range(10)])
 
     def member(group: str, count: int) -> list[str]:
-        with Consumer(stage.cluster.bootstrap, topic, group=group, start="earliest") as consumer:
+        with Consumer(stage.cluster.access, topic, group=group, start="earliest") as consumer:
             return values(take(consumer, count))
 
     first, second, other = member("readers", 5), member("readers", 5), member("others", 10)

@@ -48,6 +48,7 @@ from ...actors.messages.admin import (
 from ...actors.messages.consume import LATEST
 from ...actors.messages.describe_cluster import Described, TopicDescription
 from ...actors.messages.envelope import Partition, TopicId
+from ..access import AccessFile, Bootstrap, chosen_access
 from ..arguments import ConfigValue, config_texts
 from ..errors import Refused, UnknownTopic, error_of
 from ..runtime import Runtime, endpoints
@@ -92,11 +93,18 @@ class AdminCore(ClientCore):
     "host:port,host:port", or a sequence of these.
     """
 
-    def __init__(self, bootstrap: str | Sequence[str], *, runtime: Runtime | None = None) -> None:
-        places = endpoints(bootstrap)
+    def __init__(
+        self, bootstrap: Bootstrap | None = None, *, access: AccessFile | None = None, runtime: Runtime | None = None
+    ) -> None:
+        access = chosen_access(bootstrap, access)
+        places = endpoints(access.bootstrap)
         callbacks = _ReplyCallbacks()
         self._open(
-            ForkGuard("admin client"), runtime, callbacks.end, lambda: AdminActor(LeadershipCache(places), callbacks)
+            ForkGuard("admin client"),
+            access,
+            runtime,
+            callbacks.end,
+            lambda: AdminActor(LeadershipCache(places), callbacks),
         )
 
     # --- The two kinds of requests. Callers leave the ids at NO_ID and NO_CLIENT, and the actor fills them in.

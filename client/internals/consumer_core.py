@@ -30,6 +30,7 @@ from ...actors.clients.consumer import ConsumerActor
 from ...actors.clients.consumer_callbacks import Chunk, ConsumerSettings, OffsetReset
 from ...actors.messages.groups import AT_LEADER, RANGE, UNIFORM
 from ...storage.records.batch import BatchHeader, InvalidBatch, decode_columns, parse_header
+from ..access import AccessFile, Bootstrap, chosen_access
 from ..errors import CorruptRecord, OperationTimeout, UnknownTopic
 from ..fetch_buffer import ConsumerRecord, FetchBuffer, TopicPartition
 from ..runtime import Runtime, endpoints
@@ -48,6 +49,7 @@ class ConsumerCore(RebalanceHandling):
     """The options of all consumers, and everything that does not wait.
 
     bootstrap           the first brokers to contact: "host:port,host:port", or a sequence of these
+    access              the access file for a secure cluster (default: $BARNABAS_ACCESS); it has addresses too
     topics              read all partitions of these topics, also partitions that are added later; or
     assignments         read only these (topic, partition) pairs; or
     group               join this consumer group and read the partitions that it assigns: partitions of `topics`, and of
@@ -79,7 +81,7 @@ class ConsumerCore(RebalanceHandling):
 
     def __init__(
         self,
-        bootstrap: str | Sequence[str],
+        bootstrap: Bootstrap | None = None,
         topics: str | Sequence[str] | None = None,
         *,
         assignments: Sequence[tuple[str, int]] | None = None,
@@ -102,6 +104,7 @@ class ConsumerCore(RebalanceHandling):
         assignor: str = UNIFORM,
         max_poll_interval: float = 300.0,
         rebalance_timeout: float = 60.0,
+        access: AccessFile | None = None,
         runtime: Runtime | None = None,
     ) -> None:
         if group is None and (topics is None) == (assignments is None):
@@ -120,7 +123,8 @@ class ConsumerCore(RebalanceHandling):
             request_timeout_ms=request_timeout_ms,
             topic_timeout_ms=topic_timeout_ms,
         )
-        places = endpoints(bootstrap)
+        access = chosen_access(bootstrap, access)
+        places = endpoints(access.bootstrap)
         begin = start_at(start)
         self._group: GroupOptions | None = None
         if group is not None:
@@ -158,11 +162,15 @@ class ConsumerCore(RebalanceHandling):
             )
             joining = GroupConsumerSettings(member, begin, int(max_poll_interval * 1000))
             make = partial(GroupConsumerActor, places, in_group, settings, joining, assign_as_leader)
-            self._open(ForkGuard("consumer"), runtime, fetch_buffer.end, make)
+            self._open(ForkGuard("consumer"), access, runtime, fetch_buffer.end, make)
             self._runtime.tell(Subscribe(names, pattern))
             return
         self._open(
-            ForkGuard("consumer"), runtime, fetch_buffer.end, lambda: ConsumerActor(places, fetch_buffer, settings)
+            ForkGuard("consumer"),
+            access,
+            runtime,
+            fetch_buffer.end,
+            lambda: ConsumerActor(places, fetch_buffer, settings),
         )
         if topics is not None:
             self._runtime.tell(AssignTopics(names, begin))

@@ -15,6 +15,7 @@ from weakref import ref
 
 from ...actors.clients.commands import Close
 from ...actors.kernel import Actor, Message
+from ..access import Access
 from ..errors import BarnabasError, OperationTimeout, UnknownOutcome
 from ..runtime import Runtime, new_runtime
 from .fork_guard import ForkGuard
@@ -144,11 +145,13 @@ class ClientCore:
     _runtime: Runtime
     _end: Reply  # set when the actor has finished
 
-    def _open(self, guard: ForkGuard, runtime: Runtime | None, end: Reply, make: Callable[[], Actor]) -> None:
+    def _open(
+        self, guard: ForkGuard, access: Access, runtime: Runtime | None, end: Reply, make: Callable[[], Actor]
+    ) -> None:
         self._guard = guard
         self._end = end
         self._awaited: set[ref[Reply]] = set()  # a reply leaves when its caller and the actor have dropped it
-        self._runtime = runtime or new_runtime(self._thread_ended)
+        self._runtime = runtime or new_runtime(self._thread_ended, access)
         self._runtime.start(make)
 
     def _ask(self, make: Callable[[Reply], Message], timeout: float, read: Callable[[object], T]) -> PendingRequest[T]:

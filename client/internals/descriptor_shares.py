@@ -19,6 +19,7 @@ from ..errors import BarnabasError
 # The descriptors of one client of three brokers.
 FULL = 26
 FRUGAL = 9
+MONITORS = 6  # more for a frugal client of a secure cluster, which must notice refused handshakes
 
 PROGRAM = 32  # clients leave so many descriptors to the rest of the program
 SCARCE = 200  # with fewer free descriptors, a new client is frugal
@@ -51,18 +52,19 @@ os.register_at_fork(after_in_child=_program.__init__)  # type: ignore[misc]
 class DescriptorShare:
     """The share of one client. Raises BarnabasError if there is none. `context` is None unless the client is frugal."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, secure: bool = False) -> None:
+        frugal = FRUGAL + MONITORS * secure
         with _program.lock:
             free = _program.free(descriptor_limit())
             if free < SCARCE:
                 free = _program.free(raise_descriptor_limit())
-            if free < FRUGAL:
+            if free < frugal:
                 raise BarnabasError(
                     f"this program may have {descriptor_limit()} file descriptors, and too few are left for another "
                     "client: close clients, or raise the limit with `ulimit -n`"
                 )
             self.context = _shared_context() if free < SCARCE else None
-            self._size = FULL if self.context is None else FRUGAL
+            self._size = FULL if self.context is None else frugal
             _program.promised += self._size
 
     def release(self) -> None:

@@ -15,6 +15,7 @@ from ...actors.clients.producer import ProducerActor
 from ...actors.clients.producer_callbacks import ProducerSettings
 from ...actors.clients.record_columns import RECORD_OVERHEAD, Odd, RecordColumns, RecordHeaders, size_of
 from ...storage.records.compression import COMPRESSIONS
+from ..access import AccessFile, Bootstrap, chosen_access
 from ..arguments import Time, as_bytes, as_pair, as_text, is_collection, milliseconds, wrong_type
 from ..delivery import DeliveryCallbacks, FailedRecord, OnError, SendFuture
 from ..errors import BufferFull, Closed
@@ -34,6 +35,7 @@ class ProducerCore(ClientCore):
     """The options of all producers, and everything that does not wait.
 
     bootstrap            the first brokers to contact: "host:port,host:port", or a sequence of these
+    access               the access file for a secure cluster (default: $BARNABAS_ACCESS); it has addresses too
     acks                 which replicas must have a record before it counts as written: "all" in-sync replicas, only the
                          leader (1), or none (0)
     idempotent           write each record once and in order, even if the producer repeats requests (no effect with
@@ -54,7 +56,7 @@ class ProducerCore(ClientCore):
 
     def __init__(
         self,
-        bootstrap: str | Sequence[str],
+        bootstrap: Bootstrap | None = None,
         *,
         acks: int | str = "all",
         idempotent: bool = True,
@@ -68,6 +70,7 @@ class ProducerCore(ClientCore):
         max_block_ms: int = 60_000,
         compression: str = "none",
         on_error: Callable[[FailedRecord], object] | None = None,
+        access: AccessFile | None = None,
         runtime: Runtime | None = None,
     ) -> None:
         if acks not in _ACKS:
@@ -88,7 +91,8 @@ class ProducerCore(ClientCore):
             topic_timeout_ms=topic_timeout_ms,
             compression=COMPRESSIONS[compression],
         )
-        places = endpoints(bootstrap)
+        access = chosen_access(bootstrap, access)
+        places = endpoints(access.bootstrap)
         self._max_block = max_block_ms / 1000
         self._keep = on_error is not None  # whether each future keeps its record, for `on_error`
         self._send_buffer = send_buffer = SendBuffer(buffer_bytes)
@@ -98,7 +102,7 @@ class ProducerCore(ClientCore):
         self._outcomes = outcomes = DeliveryCallbacks(guard, send_buffer, intercepted)
         self._changed = outcomes.changed
         self._wake = SendFrom(outcomes)
-        self._open(guard, runtime, outcomes.end, lambda: ProducerActor(places, outcomes, settings))
+        self._open(guard, access, runtime, outcomes.end, lambda: ProducerActor(places, outcomes, settings))
 
     def _intercepted_by(self, on_error: OnError) -> OnError:
         """Return `on_error` in a form that the I/O thread may call."""

@@ -102,6 +102,11 @@ def with_registry(config: ClusterConfig, port: int | None = None) -> ClusterConf
     return _checked(replace(config, nodes=tuple(nodes.values())))
 
 
+def with_secure(config: ClusterConfig, *, secure: bool) -> ClusterConfig:
+    """Set `secure` of [cluster]."""
+    return _checked(replace(config, cluster=replace(config.cluster, secure=secure)))
+
+
 def for_chaos(config: ClusterConfig) -> ClusterConfig:
     """Allow every kind of fault: in the nodes, and on the links between them."""
     return replace(config, cluster=replace(config.cluster, faults="allowed", links="proxied"))

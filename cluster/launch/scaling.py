@@ -19,6 +19,7 @@ from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.formatting import check_directory, identity_in, make_identity, new_id
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import STOP_PATIENCE, living, terminate
+from ..directory.securing import secure_directories
 
 
 def another(formatted: FormattedCluster, node_id: int | None = None, rack: str | None = None) -> NodeConfig:
@@ -71,6 +72,7 @@ def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> Formatted
     config = asked.with_ports()
     free = (*formatted.free, *free_addresses(asked, config))
     grown = replace(formatted, config=config, directories=directories, free=free)
+    secure_directories(grown)
     write_formatted(grown)
     return grown
 

@@ -10,6 +10,8 @@ Every voter must know the directory ids of all voters. Therefore these ids are c
 controller that has lost its directory must not be formatted again: it would get the same directory id, although it may
 have voted. `format_node` refuses this as long as DATA/cluster.json exists. The directory ids of other brokers are new
 with each formatting.
+
+All machines of a secure cluster need a copy of the same DATA/secrets, so a node makes none unless it is alone.
 """
 
 import re
@@ -28,6 +30,7 @@ from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.formatting import check_directory, identity_in, make_identity, new_id, refuse_if_in_use
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import links_of, living, supervisor_of
+from ..directory.securing import check_switch, need_secrets, secure_directories
 
 _CLUSTER_ID = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,63}")
 _NAMESPACE = uuid.UUID("6f7d2a52-0f0b-4a2b-9a39-5a0c6f1f7a11")
@@ -47,6 +50,7 @@ def format_node(config: ClusterConfig, node_id: int, cluster_id: str) -> Formatt
     config = config.with_data(str(Path(config.cluster.data).absolute()))
     stored = read_formatted(Path(config.cluster.data))
     node = _node(config, node_id)
+    _check_security(config, stored, opening=False)
     config = _client_port(kept_ports(config, None if stored is None else stored.config), node_id)
     _refuse_free_ports(config)
     directory = config.data_of(node)
@@ -76,7 +80,16 @@ def format_node(config: ClusterConfig, node_id: int, cluster_id: str) -> Formatt
         cluster_id, config, ids, here=None if here is None else tuple(sorted({*here, node_id}))
     )
     write_formatted(formatted)
+    secure_directories(formatted)
     return formatted
+
+
+def _check_security(config: ClusterConfig, stored: FormattedCluster | None, *, opening: bool) -> None:
+    check_switch(config, opening=opening)
+    here = () if stored is None else stored.here
+    alone = len(config.nodes) == 1 or here is None or all(node.id in here for node in config.nodes)
+    if config.cluster.secure and not alone:
+        need_secrets(Path(config.cluster.data))
 
 
 def _make(config: ClusterConfig, directory: Path, identity: DirectoryIdentity) -> None:
@@ -89,8 +102,10 @@ def _make(config: ClusterConfig, directory: Path, identity: DirectoryIdentity) -
     make_identity(directory, identity)
 
 
-def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
-    """Return the cluster that this node's machine has stored, updated with the changes in the cluster file."""
+def formatted_node(config: ClusterConfig, node_id: int, *, opening: bool = False) -> FormattedCluster:
+    """Return the cluster that this node's machine has stored, updated with the changes in the cluster file. Only
+    with `opening` may a secure cluster become an open one.
+    """
     config = config.with_data(str(Path(config.cluster.data).absolute()))
     node = _node(config, node_id)
     stored = read_formatted(Path(config.cluster.data))
@@ -117,6 +132,7 @@ def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
         if process.node == node_id:
             raise ClusterRefused(f"node {node_id} is running already, as process {process.pid}.")
     refuse_if_in_use(node, directory)
+    _check_security(config, stored, opening=opening)
     release_for_start(str(directory))
     config = _client_port(kept_ports(config, stored.config), node_id)
     _refuse_free_ports(config)
@@ -128,6 +144,7 @@ def formatted_node(config: ClusterConfig, node_id: int) -> FormattedCluster:
         )
     directories = {**stored.directories, node_id: found.directory_id}
     formatted = replace(stored, config=config, directories=directories, links=links)
+    secure_directories(formatted)
     if formatted != stored:
         write_formatted(formatted)
     return formatted

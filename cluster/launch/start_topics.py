@@ -1,4 +1,4 @@
-"""Creates the topics that a configuration lists, when its cluster has started.
+"""Creates the topics that a configuration lists, when its cluster has started, and before them the first user.
 
 A start creates each listed topic that does not exist, as any admin client would. It never changes a topic that exists.
 """
@@ -16,6 +16,8 @@ from ...client.errors import BarnabasError, TopicExists
 from ...transport.clock import monotonic
 from ..config.settings import Topic
 from ..directory.layout import ClusterRefused, FormattedCluster
+from ..directory.own_secrets import own_access
+from .first_user import create_first_user, lacks_first_user
 
 BROKERS_PATIENCE = 30.0  # seconds that a node on its own waits for the other brokers of its file
 RETRY_SECONDS = 1.0
@@ -26,6 +28,18 @@ class Created(NamedTuple):
 
     names: list[str]  # of the new topics
     differences: list[str]  # a sentence for each topic that exists with other numbers than the listed ones
+
+
+def has_work(formatted: FormattedCluster) -> bool:
+    """Whether the start of this cluster needs `create_all`."""
+    return bool(formatted.config.topics) or lacks_first_user(formatted)
+
+
+def create_all(admin: Admin, formatted: FormattedCluster) -> Created:
+    """Create the first user if the cluster needs it, and the topics. Raises ClusterRefused."""
+    if lacks_first_user(formatted):
+        create_first_user(admin, formatted)
+    return create_topics(admin, formatted.config.topics) if formatted.config.topics else Created([], [])
 
 
 def create_topics(admin: Admin, topics: tuple[Topic, ...]) -> Created:
@@ -57,7 +71,7 @@ def _differences(topic: Topic, partitions: int, replication: int) -> Iterator[st
 
 
 def create_in_a_child(formatted: FormattedCluster) -> Created:
-    """Like `create_topics`, for a process that forks nodes, and so must never have the thread of a client."""
+    """Like `create_all`, for a process that forks nodes, and so must never have the thread of a client."""
     reading, writing = os.pipe()
     child = os.fork()
     if child == 0:
@@ -67,7 +81,9 @@ def create_in_a_child(formatted: FormattedCluster) -> Created:
         answer = pipe.read()
     os.waitpid(child, 0)
     if not answer:
-        raise ClusterRefused("the process that creates the topics has ended early: start the cluster again.")
+        raise ClusterRefused(
+            "the process that creates the topics and the first user has ended early: start the cluster again."
+        )
     outcome: Created | str = msgspec.json.decode(answer, type=Created | str)
     if isinstance(outcome, str):
         raise ClusterRefused(outcome)
@@ -76,9 +92,9 @@ def create_in_a_child(formatted: FormattedCluster) -> Created:
 
 def _be_child(formatted: FormattedCluster, writing: int) -> NoReturn:
     try:
-        with open(writing, "wb") as pipe, Admin(formatted.bootstrap) as admin:
+        with open(writing, "wb") as pipe, Admin(own_access(formatted)) as admin:
             try:
-                pipe.write(msgspec.json.encode(create_topics(admin, formatted.config.topics)))
+                pipe.write(msgspec.json.encode(create_all(admin, formatted)))
             except ClusterRefused as refusal:
                 pipe.write(msgspec.json.encode(str(refusal)))
     finally:
@@ -90,11 +106,11 @@ def creating_topics(formatted: FormattedCluster, say: Callable[[str], None]) -> 
     """Create the topics in a thread, beside a node that runs on its own. The other nodes may start much later, so the
     thread tries again until the `with` statement ends. `say` gets a sentence for each topic and each new obstacle.
     """
-    if not formatted.config.topics:
+    if not has_work(formatted):
         yield
         return
     ended = threading.Event()
-    with Admin(formatted.bootstrap) as admin:
+    with Admin(own_access(formatted)) as admin:
         thread = threading.Thread(target=_keep_trying, args=(formatted, admin, ended, say), name="topics", daemon=True)
         thread.start()
         try:
@@ -105,11 +121,11 @@ def creating_topics(formatted: FormattedCluster, say: Callable[[str], None]) -> 
 
 
 def _keep_trying(formatted: FormattedCluster, admin: Admin, ended: threading.Event, say: Callable[[str], None]) -> None:
-    _await_brokers(admin, len(formatted.config.brokers), ended)
+    _await_brokers(admin, len(formatted.config.brokers) if formatted.config.topics else 1, ended)
     said = ""
     while not ended.is_set():
         try:
-            created = create_topics(admin, formatted.config.topics)
+            created = create_all(admin, formatted)
         except ClusterRefused as refusal:
             if str(refusal) != said and not ended.is_set():
                 say(said := str(refusal))

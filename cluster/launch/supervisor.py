@@ -34,6 +34,7 @@ from ..directory.process_registry import (
     terminate,
     wait_gone,
 )
+from ..directory.securing import check_switch, secure_directories
 from ..node.registry_libraries import need_libraries
 from .startup import Launching
 
@@ -45,9 +46,9 @@ SUPERVISOR_PATIENCE = 1.0
 _T = TypeVar("_T")
 
 
-def prepare(config: ClusterConfig) -> FormattedCluster:
+def prepare(config: ClusterConfig, *, opening: bool = False) -> FormattedCluster:
     """Format the cluster on the disk, so that it can be started. Raises ClusterRefused if it is running or cannot
-    start.
+    start. Only with `opening` may a secure cluster become an open one.
     """
     if config.registry is not None:
         need_libraries()
@@ -60,6 +61,7 @@ def prepare(config: ClusterConfig) -> FormattedCluster:
             f"the cluster in {directory} is running already ({who}): stop it with `barnabas down --data "
             f"{config.cluster.data}` first, or choose another data directory."
         )
+    check_switch(config, opening=opening)
     try:
         directory.mkdir(parents=True, exist_ok=True)
     except OSError as error:
@@ -71,7 +73,9 @@ def prepare(config: ClusterConfig) -> FormattedCluster:
     end_links(directory)  # the proxy stays alive if all nodes were killed
     forget(directory)
     forget_control(directory)
-    return format_cluster(config)
+    formatted = format_cluster(config)
+    secure_directories(formatted)
+    return formatted
 
 
 def choosing_ports(attempt: Callable[[], _T]) -> _T:

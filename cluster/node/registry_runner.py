@@ -10,6 +10,7 @@ from ...registry.service import MAX_BODY, RegistryService, refusal
 from ...transport.http_server import HttpServer, Request, Response
 from ..config.settings import NodeConfig
 from ..directory.layout import FormattedCluster
+from ..directory.own_secrets import own_access
 from ..directory.registry_status import RegistryStatus, write_registry_status
 from .reports import NodeReport
 
@@ -49,7 +50,7 @@ class RegistryRunner:
 
         directory = self._formatted.config.data_of(self._node)
         replicas = min(3, len(self._formatted.config.brokers))  # even if other topics have fewer
-        self._service = RegistryService(self._formatted.bootstrap, directory, changed, replicas)
+        self._service = RegistryService(own_access(self._formatted), directory, changed, replicas)
         self._tasks = [asyncio.create_task(self._begin(emit)), asyncio.create_task(self._keep_reporting())]
         for task in self._tasks:  # an exception in a callback ends the node; one in a task would only be logged
             task.add_done_callback(lambda done: done.cancelled() or done.result())

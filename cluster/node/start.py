@@ -109,6 +109,11 @@ def opened_node(
         config = formatted.config
         place = node_endpoints(config, node)
         added_brokers = AddedBrokers(place.watch)
+        keys, doorkeeper = None, None
+        if config.cluster.secure:
+            from .secure_node import secure_node
+
+            keys, doorkeeper = secure_node(formatted, directory, made, refusals)
         node_loop = NodeLoop(
             made,
             bind=place.bind,
@@ -118,6 +123,8 @@ def opened_node(
             listener=kafka_listener(formatted, node_id, made, log, budget.connections, refusals),
             watch=place.watch,
             insecure=config.cluster.insecure,
+            keys=keys,
+            doorkeeper=doorkeeper,
             dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),
             on_start=begun,
             on_stop=over,

@@ -9,6 +9,7 @@ from queue import SimpleQueue
 
 from ...actors.clients.partitioner import partition_of
 from ...client import Consumer, Producer, SendFuture
+from ...client.access import Bootstrap
 from ...client.errors import BufferFull
 from ..config.settings import DAY_MS, Workload
 from .sequences import HEADER, PartitionCheck, label
@@ -18,7 +19,9 @@ from .status import WorkloadStatus
 class WorkloadProducer:
     """Writes numbered records. It repeats them through a long outage, because a failed record leaves a gap."""
 
-    def __init__(self, bootstrap: str, node: int, workload: Workload, partitions: int, status: WorkloadStatus) -> None:
+    def __init__(
+        self, bootstrap: Bootstrap, node: int, workload: Workload, partitions: int, status: WorkloadStatus
+    ) -> None:
         self._workload = workload
         self._status = status
         self._name = f"{node}-{os.urandom(4).hex()}"
@@ -73,7 +76,7 @@ class WorkloadConsumer:
 
     settled = True
 
-    def __init__(self, bootstrap: str, node: int, workload: Workload, status: WorkloadStatus) -> None:
+    def __init__(self, bootstrap: Bootstrap, node: int, workload: Workload, status: WorkloadStatus) -> None:
         self._status = status
         self._checks: dict[int, PartitionCheck] = defaultdict(lambda: PartitionCheck(status))
         self._consumer = Consumer(

@@ -19,6 +19,7 @@ from ...client.errors import BarnabasError, TopicExists
 from ...transport.clock import monotonic
 from ..config.settings import NodeConfig, Topic, Workload
 from ..directory.layout import FormattedCluster
+from ..directory.own_secrets import own_access
 from .clients import WorkloadConsumer, WorkloadProducer
 from .status import WorkloadStatus, write_status
 
@@ -74,7 +75,7 @@ class WorkloadRunner:
         self._next = asyncio.get_running_loop().call_later(pause, self._step)
 
     def _begin(self) -> None:
-        workload, status, bootstrap = self._workload, self._status, self._formatted.bootstrap
+        workload, status, bootstrap = self._workload, self._status, own_access(self._formatted)
         with Admin(bootstrap) as admin:
             if self._produces:
                 listed = (topic for topic in self._formatted.config.topics if topic.name == workload.topic)

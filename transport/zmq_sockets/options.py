@@ -82,7 +82,7 @@ def bind(socket: zmq.Socket[bytes], endpoint: str, *, insecure: bool) -> str:
     if not insecure and not _is_loopback(endpoint):
         raise TransportError(
             f"{endpoint} can be reached from other machines without a password, expected a loopback address: "
-            "use 127.0.0.1, or say insecure = true"
+            "use 127.0.0.1, or say secure = true or insecure = true"
         )
     if BINDS_BESIDE_WILDCARD and is_address(endpoint) and is_bound(*host_and_port(endpoint)):
         raise PortTaken(f"cannot listen on {endpoint}: Address already in use", endpoint.removeprefix("tcp://"))

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 import zmq
 
 from ...storage.disk.interface import Buffer
+from .handshakes import FailedHandshakes
 from .inbox import Inbox
 from .send_budget import MAX_AGE, PEER_BYTES, Counters, UnreleasedBytes, send_frames
 from .socket_monitor import SocketMonitor
@@ -30,7 +31,10 @@ class Peer:
         self.place = endpoint if place is None else place  # the address to connect to, which may be a proxy
         self.socket = socket
         self.inbox = Inbox(socket, counters, labelled=False)
-        self.monitor: SocketMonitor | None = None  # None: the peer is not watched
+        self.monitor: SocketMonitor | None = None  # None: the peer is not watched, and the socket has no keys
+        self.handshakes = FailedHandshakes(has_keys=socket.get(zmq.MECHANISM) == zmq.CURVE)
+        self.refused = False  # the peer has refused a handshake, and has accepted none since
+        self.detecting = False  # the failure detector reports the peer's death
         self.watched = False  # the peer is watched, so its connection is never closed for being idle
         self.connected = False  # as the monitor reported last
         self.dropped = False  # the connection has dropped and is not back yet

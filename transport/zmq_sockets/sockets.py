@@ -10,6 +10,8 @@ whether the socket is readable or writable. Each send or receive may consume a s
 So after each group of sends and receives, the caller must call `settle`, which reads ZMQ_EVENTS of all sockets that
 were used. Without this call the loop may wait forever although there are messages.
 
+With `keys`, all sockets use CURVE, and `admission` decides who may connect.
+
 Endpoints are names. With `dial`, the node connects to another address for an endpoint, for example to a proxy. The peer
 and its replies keep the name of the endpoint.
 
@@ -24,7 +26,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 import zmq
@@ -36,19 +38,28 @@ from ..codec import REFUSAL, AnotherVersion, Codec, ProtocolError
 from ..wrong_port import redirected_port
 from .failure_detector import FailureDetector
 from .flags import AT_ONCE, READABLE, WRITABLE, events_of
+from .handshakes import FAILED, FINAL, Refusal
 from .inbox import Inbox
 from .options import bind, new_context, new_socket
 from .peers import IDLE_SECONDS, Peer
 from .routes import Routes
 from .send_budget import MAX_AGE, MAX_FRAME, Counters, sendable, size_of
-from .socket_monitor import SocketMonitor
+from .socket_monitor import SocketEvent, SocketMonitor
+
+if TYPE_CHECKING:  # only secure clusters load them
+    from ...actors.gate.gate import Caller
+    from .admission import Admission, Doorkeeper
+    from .curve import CurveKeys
+
+REFUSED_SECONDS = 0.2
+"""Seconds between a refused handshake and the next attempt."""
 
 SWEEP_SECONDS = 10.0
 """Seconds between two searches for idle connections."""
 
 
-Received = tuple[Envelope, str]
-"""A message for the node, and its origin."""
+Received = tuple[Envelope, str, "Caller | None"]
+"""A message for the node, its origin, and the user who sent it (None: the sender may do everything)."""
 
 
 class Listener(Protocol):
@@ -80,6 +91,10 @@ class Listener(Protocol):
 
     def redirected(self, endpoint: str, native: str) -> None:
         """The endpoint is a Kafka port, and the native port of its broker is at `native`."""
+        ...
+
+    def refused_by(self, endpoint: str, refusal: Refusal | None) -> None:
+        """The node at this endpoint has refused a handshake. None: after that, it has accepted one."""
         ...
 
     def another_version(self, endpoint: str, error: AnotherVersion) -> None:
@@ -121,16 +136,24 @@ class Sockets:
         insecure: bool = False,
         dial: Mapping[str, str] | None = None,
         shared_context: zmq.Context[zmq.Socket[bytes]] | None = None,
+        keys: CurveKeys | None = None,
+        doorkeeper: Doorkeeper | None = None,
     ) -> None:
         self.counters = Counters()
         self._loop = loop
         self._listener = listener
         self._topics = {topic.encode(): actor for topic, actor in topics.items()}
         self._watch_all = watch_all
-        self._insecure = insecure
+        self._beyond_loopback = insecure or keys is not None
         self._dial = dict(dial or {})  # endpoint -> the address to connect to instead, for a proxy
         self._context = new_context() if shared_context is None else shared_context
         self._owns_context = shared_context is None
+        self._keys = keys  # None: the cluster is not secure
+        self._admission: Admission | None = None  # None: it is not secure, or this is a client
+        if keys is not None and doorkeeper is not None:
+            from . import admission
+
+            self._admission = admission.Admission(loop, self._context, keys, doorkeeper)
         self._codec = Codec()
         self._routes: Routes | None = None  # None: this node does not listen
         self._router: _Line | None = None
@@ -140,7 +163,9 @@ class Sockets:
         self._peers: dict[str, _Line] = {}
         self.readable: deque[_Line] = deque()  # call `receive` while there are any
         self.touched: dict[_Line, None] = {}  # their ZMQ_EVENTS must be read again: call `settle` if there are any
-        self._watcher = FailureDetector(loop, self._context, listener.peer_disconnected, listener.peer_back)
+        self._watcher = FailureDetector(
+            loop, self._context, listener.peer_disconnected, listener.peer_back, self._handshake
+        )
         self._expiry: asyncio.TimerHandle | None = None
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep)
         self._closed = False
@@ -150,18 +175,25 @@ class Sockets:
     def bind(self, endpoint: str) -> str:
         """Listen for requests. Return the endpoint with its real port. Raises TransportError."""
         socket = new_socket(self._context, zmq.ROUTER, endpoint)
-        monitor = SocketMonitor(self._context, socket, zmq.EVENT_DISCONNECTED)
-        self._routes = Routes(socket, monitor, self.counters)
-        bound = bind(socket, endpoint, insecure=self._insecure)
+        events = int(zmq.EVENT_DISCONNECTED)
+        if self._keys is not None:
+            assert self._admission is not None, "a node with keys has a doorkeeper"
+            self._admission.guard_requests(socket)
+            events |= zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
+        monitor = SocketMonitor(self._context, socket, events)
+        self._routes = Routes(socket, monitor, self.counters, self._listener.route_gone, self._admission)
+        bound = bind(socket, endpoint, insecure=self._beyond_loopback)
         self._router = self._open(_Line(socket, self._routes.inbox))
-        self._loop.add_reader(monitor.descriptor, self._read_routes, self._routes)
-        self._read_routes(self._routes)
+        self._loop.add_reader(monitor.descriptor, self._routes.read_monitor)
+        self._routes.read_monitor()
         return bound
 
     def bind_broadcast(self, endpoint: str) -> str:
         """Open the socket for broadcasts. Return its endpoint with the real port. Raises TransportError."""
         self._publisher = new_socket(self._context, zmq.PUB, endpoint)
-        return bind(self._publisher, endpoint, insecure=self._insecure)
+        if self._admission is not None:
+            self._admission.guard_broadcast(self._publisher)
+        return bind(self._publisher, endpoint, insecure=self._beyond_loopback)
 
     def subscribe(self, endpoint: str) -> None:
         """Subscribe to the broadcasts of an endpoint. A second call does nothing. An invalid endpoint is
@@ -171,7 +203,7 @@ class Sockets:
             return
         self._subscribed.add(endpoint)
         if self._subscriber is None:
-            socket = new_socket(self._context, zmq.SUB, endpoint)
+            socket = self._connecting_socket(zmq.SUB, endpoint)
             for topic in self._topics:
                 socket.setsockopt(zmq.SUBSCRIBE, topic)
             self._subscriber = self._open(_Line(socket, Inbox(socket, self.counters, labelled=True)))
@@ -199,7 +231,8 @@ class Sockets:
         line = self._peers.get(endpoint)
         if line is not None and line.peer is not None:
             line.peer.watched = False
-            if not self._watch_all:
+            line.peer.detecting = self._watch_all
+            if not self._watch_all and self._keys is None:
                 self._watcher.unwatch(line.peer)
 
     # --- Sending ---
@@ -251,18 +284,18 @@ class Sockets:
         if line.peer is not None:
             line.peer.used = self._loop.time()
             self.counters.received += 1
-            return (envelope, line.peer.endpoint)
+            return (envelope, line.peer.endpoint, None)
         assert label is not None, "only a DEALER's messages have no label"
         if line is self._subscriber:
             return self._broadcast(label.bytes, envelope)
         assert self._routes is not None, "a message from a ROUTER has routes"
-        origin = self._routes.origin(label)
-        if origin is None:
+        route = self._routes.route_of(label)
+        if route is None:
             self.counters.malformed += 1
             self._listener.undecodable(self._origin(line, label), ProtocolError("its sender made no ZMTP 3 handshake"))
             return None
         self.counters.received += 1
-        return (envelope, origin)
+        return (envelope, route.origin, route.caller)
 
     def settle(self) -> bool:
         """Check all sockets that were used since the last call. Return whether there may be messages to `receive`."""
@@ -290,6 +323,8 @@ class Sockets:
             if self._router is not None:
                 self._loop.remove_reader(self._router.descriptor)
             self._routes.close(linger_ms)
+        if self._admission is not None:
+            self._admission.close()
         if self._publisher is not None:
             self._publisher.close(linger_ms)
         if self._subscriber is not None:
@@ -359,8 +394,8 @@ class Sockets:
             self._listener.another_version(line.peer.endpoint, error)
         elif self._routes is not None and line is self._router:
             assert label is not None, "only a DEALER's messages have no label"
-            if (origin := self._routes.origin(label)) is not None:
-                self._reply(origin, REFUSAL, size_of(REFUSAL))
+            if (route := self._routes.route_of(label)) is not None:
+                self._reply(route.origin, REFUSAL, size_of(REFUSAL))
             self._listener.another_version("", error)
 
     def _origin(self, line: _Line, label: zmq.Frame | None) -> str:
@@ -368,7 +403,7 @@ class Sockets:
         if line.peer is not None:
             return line.peer.endpoint
         if label is not None and line is self._router:
-            return f"connection {label.bytes[:16].hex()}"
+            return f"connection {label.bytes[:5].hex()}"  # the whole id of a secure connection is a secret
         return "a broadcast"
 
     def _follow_redirection(self, line: _Line, frames: Sequence[Buffer]) -> bool:
@@ -391,7 +426,7 @@ class Sockets:
             self.counters.foreign += 1
             return None
         self.counters.broadcasts += 1
-        return (msgspec.structs.replace(envelope, to=actor), origin)
+        return (msgspec.structs.replace(envelope, to=actor), origin, None)
 
     def _line_to(self, endpoint: str) -> _Line | None:
         """Return the connection to an endpoint. Open it if necessary. Return None if the endpoint is invalid."""
@@ -401,18 +436,56 @@ class Sockets:
         if self._closed or not endpoint.startswith("tcp://"):
             return None
         try:
-            socket = new_socket(self._context, zmq.DEALER, endpoint)
+            socket = self._connecting_socket(zmq.DEALER, endpoint)
         except zmq.ZMQError:  # too many sockets: treat the peer as unreachable
             return None
         peer = Peer(endpoint, socket, self.counters, self._loop.time(), self._place_of(endpoint))
-        if self._watch_all:
-            with suppress(zmq.ZMQError):  # too many sockets: the peer's death is then detected by its session timeout
+        with suppress(zmq.ZMQError):  # too many sockets: the peer's death is then detected by its session timeout
+            if self._watch_all:
                 self._watcher.watch(peer)
+            elif self._keys is not None:
+                self._watcher.monitor(peer)
         line = self._peers[endpoint] = self._open(_Line(socket, peer.inbox, peer))
         if not _connect(socket, peer.place):
             self._forget(line, 0)
             return None
         return line
+
+    def _connecting_socket(self, kind: int, endpoint: str) -> zmq.Socket[bytes]:
+        socket = new_socket(self._context, kind, endpoint)
+        if self._keys is not None:
+            from .curve import as_client
+
+            as_client(socket, self._keys)
+        return socket
+
+    def _handshake(self, peer: Peer, event: SocketEvent) -> None:
+        if event.event & FINAL:
+            self._loop.call_later(REFUSED_SECONDS, self._connect_again, peer)
+        if event.event & FAILED:
+            if refusal := peer.handshakes.refusal(event, self._loop.time()):
+                peer.refused = True
+                self._listener.refused_by(peer.endpoint, refusal)
+        elif peer.refused:
+            peer.refused = False
+            self._listener.refused_by(peer.endpoint, None)
+            self._loop.call_soon(self._subscribe_again)
+
+    def _connect_again(self, peer: Peer) -> None:
+        if not peer.socket.closed:
+            _disconnect(peer.socket, peer.place)
+            _connect(peer.socket, peer.place)
+            self._opened(self._peers[peer.endpoint])
+
+    def _subscribe_again(self) -> None:
+        """A peer that has refused requests has refused the subscription too, and ZeroMQ does not repeat that."""
+        if self._subscriber is not None and not self._closed:
+            endpoints = list(self._subscribed)
+            for endpoint in endpoints:
+                self.unsubscribe(endpoint)
+            for endpoint in endpoints:
+                self.subscribe(endpoint)
+            self._opened(self._subscriber)
 
     def _place_of(self, endpoint: str) -> str:
         return self._dial.get(endpoint, endpoint)
@@ -445,10 +518,6 @@ class Sockets:
             peer = line.peer
             if peer is not None and not peer.watched and not peer.waiting and now - peer.used > IDLE_SECONDS:
                 self._forget(line, 0)
-
-    def _read_routes(self, routes: Routes) -> None:
-        for origin in routes.disconnected():
-            self._listener.route_gone(origin)
 
 
 def _connect(socket: zmq.Socket[bytes], endpoint: str) -> bool:
