@@ -2,7 +2,7 @@
 
 The coordinator's side is `runtime`. The broker tells a coordinator when it starts and stops leading a
 partition of the coordinator's topic, when the high watermark of the partition moves, when the broker's lease is
-renewed, and when topics change.
+renewed, and when topics or ACLs change.
 
 A coordinator appends records with `AppendRecords`. The broker answers before the node handles any other input. So
 within a leader epoch, the coordinator always knows whether its records were written. They are committed sooner or
@@ -18,8 +18,9 @@ from collections.abc import Callable, Sequence
 
 from ...storage.disk.interface import DiskFull
 from ...storage.records.batch import InvalidBatch, check_incoming
+from ..coordinator.acl_changes import AclsMoved
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Millis, address, node_of
+from ..kernel import Address, Context, Message, Millis, address, node_of
 from ..messages.coordinator_logs import (
     AppendRecords,
     Committed,
@@ -30,6 +31,7 @@ from ..messages.coordinator_logs import (
     TopicsMoved,
 )
 from ..messages.envelope import Partition, TopicId, TopicName
+from ..metadata.authorizer import Authorizer
 from ..metadata.follower import MetadataFollower
 from ..metadata.internal_topics import internal_topic
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
@@ -56,6 +58,7 @@ class CoordinatorLogs:
         # By partition: the coordinator, the leader epoch, and the last reported high watermark.
         self._terms: dict[Partition, tuple[str, int, int]] = {}
         self._topics: dict[TopicId, TopicName] | None = None  # as last reported; None: nothing was reported yet
+        self._acls: tuple[Authorizer, int] | None = None  # with the number of changes, as last reported
         self._leased = Millis(-1)  # the end of the broker's lease, as last reported to the coordinators
 
     # --- Leader epochs ---
@@ -102,6 +105,9 @@ class CoordinatorLogs:
         if not self._actors:
             return
         image = self._metadata.image
+        if image.authorizer is not None and self._acls != (image.authorizer, image.security.acls.changes):
+            self._acls = (image.authorizer, image.security.acls.changes)
+            self._moved(AclsMoved(image.authorizer), ctx)
         if self._topics is None or changed is None:
             known = {topic.id: TopicName(topic.id, topic.name, topic.partitions) for topic in image.topics.values()}
             self._topics = dict(known)
@@ -121,7 +127,7 @@ class CoordinatorLogs:
         if topics or deleted:
             self._moved(TopicsMoved(image.end, False, topics, deleted), ctx)
 
-    def _moved(self, moved: TopicsMoved, ctx: Context) -> None:
+    def _moved(self, moved: TopicsMoved | AclsMoved, ctx: Context) -> None:
         for actor in self._actors:
             self._tell(actor, moved, ctx)
 
@@ -162,7 +168,5 @@ class CoordinatorLogs:
     def _refuse(self, to: Address, request: AppendRecords, error: ErrorCode, reason: str, ctx: Context) -> None:
         ctx.send(to, RecordsAppended(request.id, request.partition, request.leader_epoch, error, reason=reason))
 
-    def _tell(
-        self, actor: str, message: TermBegan | TermEnded | Committed | LeaseRenewed | TopicsMoved, ctx: Context
-    ) -> None:
+    def _tell(self, actor: str, message: Message, ctx: Context) -> None:
         ctx.send(address(node_of(ctx.me), actor), message)

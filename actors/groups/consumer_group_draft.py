@@ -203,11 +203,12 @@ class ConsumerGroupDraft:
             member,
             topics=topics,
             pattern=pattern,
+            identity=request.identity if pattern else None,
             assignor=assignor,
             rebalance_timeout_ms=timeout,
             metadata=request.metadata or member.metadata,
         )
-        if not self.causes and (topics, pattern) != (member.topics, member.pattern):
+        if not self.causes and (topics, pattern, after.identity) != (member.topics, member.pattern, member.identity):
             self.causes.append(f"{request.member} changed its subscription")
         elif not self.causes and after.metadata != member.metadata:
             self.causes.append(f"{request.member} sent new metadata to the group leader")
@@ -276,20 +277,31 @@ class ConsumerGroupDraft:
             return False  # the next assignment will use the newest topics anyway
         if not self._matched():
             return False  # the coordinator asks again when the patterns are matched
+        applicants = self.applicants()
         wanted = {
             Partition(topic.id, index)
-            for applicant in self.applicants()
+            for applicant in applicants
             for topic in applicant.topics
             for index in range(topic.partitions)
         }
         assigned = set(self.state.targets)
         value = self.state.value
-        if wanted == assigned and value.epoch == value.assignment_epoch:
+        if wanted == assigned and value.epoch == value.assignment_epoch and not self._lost_acl(applicants):
             return False
         if not wanted and not assigned and not self._patterns():
             return False  # with patterns, the leader may still lack its task, and gets it with a new epoch
         self.causes.append("the topics of the group changed")
         return True
+
+    def _lost_acl(self, applicants: list[Applicant]) -> bool:
+        """Whether a member may no longer describe a topic of its target, which other members still read."""
+        for applicant in applicants:
+            member = self.state.members[applicant.name]
+            if member.identity is not None and {each.topic for each in member.target}.difference(
+                topic.id for topic in applicant.topics
+            ):
+                return True
+        return False
 
     def planned(self, plan: Plan) -> str | None:
         """Take the leader's plan for this group epoch. Return a sentence if the plan is not legal."""
@@ -359,18 +371,19 @@ class ConsumerGroupDraft:
 
     def applicants(self) -> list[Applicant]:
         """Return the members as input for an assignor, the oldest first. Their patterns must be matched."""
-        matched: dict[str, list[str]] = {}
-        found: dict[tuple[tuple[str, ...], str], tuple[TopicName, ...]] = {}
+        matched: dict[tuple[str, tuple[str, str] | None], list[str]] = {}
+        found: dict[tuple[object, ...], tuple[TopicName, ...]] = {}
         applicants = []
         for name in self.state.oldest_first():
             member = self.state.members[name]
-            subscription = (member.topics, member.pattern)
+            pattern = (member.pattern, member.identity)
+            subscription = (member.topics, pattern)
             if subscription not in found:
                 names = dict.fromkeys(member.topics)
                 if member.pattern:
-                    if member.pattern not in matched:
-                        matched[member.pattern] = self.topics.patterns.matching(member.pattern)
-                    names.update(dict.fromkeys(matched[member.pattern]))
+                    if pattern not in matched:
+                        matched[pattern] = self.topics.matching(*pattern)
+                    names.update(dict.fromkeys(matched[pattern]))
                 topics = [self.topics.by_name[each] for each in names if each in self.topics.by_name]
                 found[subscription] = tuple(sorted(topics, key=lambda topic: topic.id))
             applicants.append(Applicant(name, member.instance, found[subscription], member.target))

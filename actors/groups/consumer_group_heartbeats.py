@@ -196,6 +196,7 @@ class ConsumerGroupHeartbeats:
             )
             and (request.topics is None or tuple(sorted(set(request.topics))) == member.topics)
             and request.pattern in (None, member.pattern)
+            and (not member.pattern or request.identity == member.identity)
             and request.assignor in (None, member.assignor)
             and request.metadata in (b"", member.metadata)
             and request.rebalance_timeout_ms in (-1, member.rebalance_timeout_ms)

@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 
+from ..coordinator.acl_changes import AclsMoved
 from ..coordinator.coordinator import LEASE_CHECK_MS, Coordinator
 from ..coordinator.shard import UNLEASED
 from ..errors import ErrorCode
@@ -73,6 +74,11 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
                 ctx.send(sender, self._list(message, ctx))
             case TopicsMoved():
                 self._topics_moved(message, ctx)
+            case AclsMoved():
+                self.topics.authorizer = message.authorizer
+                for shard in self.shards.values():
+                    if shard.log.loaded:
+                        self._look_later(shard, sorted({name for name, _ in shard.patterns()}), ctx)
             case TimeChange():
                 self._interrupted.clear()
                 for shard in self.shards.values():

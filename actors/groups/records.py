@@ -124,6 +124,7 @@ class Member(msgspec.Struct, frozen=True):
     grace_ms: int | None  # how soon after its connection has closed it is removed; None: only by its session
     metadata: bytes
     classic: ClassicMembership | None = None  # None: the member uses the heartbeat protocol itself
+    identity: tuple[str, str] | None = None  # see `GroupHeartbeat`; None also for a member without a pattern
 
     @property
     def classic_protocols(self) -> list[str]:
@@ -150,6 +151,7 @@ class _StoredMember(msgspec.Struct, frozen=True, array_like=True):
     grace_ms: int | None  # how soon after its connection has closed it is removed; None: only by its session
     metadata: bytes
     classic: ClassicMembership | None = None
+    identity: tuple[str, str] | None = None
 
 
 class ClassicMember(msgspec.Struct, frozen=True, array_like=True):
@@ -247,8 +249,10 @@ def _encode(value: Value | None) -> bytes | None:
         return None
     if isinstance(value, Member):
         fields = {name: getattr(value, name) for name in _FIELDS}
-        if value.classic is None:
-            del fields["classic"]  # the last field is optional
+        for optional in ("identity", "classic"):  # the last fields
+            if fields[optional] is not None:
+                break
+            del fields[optional]
         return _ENCODER.encode([grouped(field) if name in _SETS else field for name, field in fields.items()])
     return _ENCODER.encode(value)
 

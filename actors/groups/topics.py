@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ..messages.acls import Operation, ResourceType
 from ..messages.coordinator_logs import TopicsMoved
 from ..messages.envelope import Partition, TopicId, TopicName
+from ..metadata.authorizer import Authorizer, Identity
 from .patterns.matching import PatternMatcher
 
 
@@ -17,6 +19,7 @@ class Topics:
         self.by_id: dict[TopicId, TopicName] = {}
         self.by_name: dict[str, TopicName] = {}
         self.patterns = PatternMatcher(self.by_name)
+        self.authorizer: Authorizer | None = None  # None: the cluster has none
 
     def update(self, news: TopicsMoved) -> set[TopicId]:
         """Apply a report of changes. Return the ids of the deleted topics."""
@@ -33,6 +36,14 @@ class Topics:
             self.by_name[topic.name] = topic
         self.patterns.names_changed()
         return gone
+
+    def matching(self, pattern: str, identity: tuple[str, str] | None) -> list[str]:
+        """Return the names that match a pattern, of the topics that this client may describe."""
+        names = self.patterns.matching(pattern)
+        if identity is None or self.authorizer is None:
+            return names
+        client = Identity(*identity)
+        return [name for name in names if self.authorizer.allows(client, Operation.DESCRIBE, ResourceType.TOPIC, name)]
 
     def has(self, partition: Partition) -> bool:
         """Whether this partition exists."""

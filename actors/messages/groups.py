@@ -104,6 +104,8 @@ class GroupHeartbeat(GroupRequest, frozen=True):
       has no effect.
     - `metadata` and `plan`: for the assignor at the leader.
     - `heard`: the sequence of the newest answered heartbeat, so that the coordinator can repeat a lost answer at once.
+    - `identity`: the principal and host, which a gate sets. The pattern matches only topics that this client may
+      describe. None: it may describe all.
     """
 
     sent_by = Sender.CLIENT
@@ -125,6 +127,7 @@ class GroupHeartbeat(GroupRequest, frozen=True):
     metadata: bytes = b""
     plan: Plan | None = None
     heard: int = -1
+    identity: tuple[str, str] | None = None
 
 
 class GroupHeartbeatDone(GroupReply, frozen=True):

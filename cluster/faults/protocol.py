@@ -20,8 +20,8 @@ from msgspec.structs import replace
 from ...client.arguments import MAX_INT32, WrongValue, as_text, as_timeout, as_whole
 from ...transport.clock import monotonic
 from ...transport.kafka.api_keys import APIS, Api
+from ...transport.kafka.entries.layouts import LEVELS, kinds_of, schema_of
 from ...transport.kafka.faults.error_names import ERRORS
-from ...transport.kafka.faults.layouts import LEVELS, kinds_of, schema_of
 from ...transport.kafka.faults.request_log import Request, clear_requests, read_requests
 from ...transport.kafka.faults.rules import FaultRule, FaultRules, When
 from ...transport.kafka.supported_apis import SERVED

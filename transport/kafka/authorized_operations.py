@@ -1,12 +1,36 @@
-"""The operations that a client may perform on a resource (KIP-430). There is no authorizer, so it may perform all.
+"""The operations that a client may perform on a resource, with one bit for each (KIP-430)."""
 
-Each value has one bit for each operation that Kafka defines for this type of resource.
-"""
+from __future__ import annotations
 
-_READ, _WRITE, _CREATE, _DELETE, _ALTER, _DESCRIBE, _CLUSTER_ACTION = (1 << code for code in range(3, 10))
-_DESCRIBE_CONFIGS, _ALTER_CONFIGS, _IDEMPOTENT_WRITE = (1 << code for code in range(10, 13))
-_OF_ALL = _DESCRIBE | _DESCRIBE_CONFIGS | _ALTER_CONFIGS
+from ...actors.messages.acls import CLUSTER, Operation, ResourceType
+from .request_context import RequestContext
 
-TOPIC_OPERATIONS = _OF_ALL | _READ | _WRITE | _CREATE | _DELETE | _ALTER
-GROUP_OPERATIONS = _OF_ALL | _READ | _DELETE
-CLUSTER_OPERATIONS = _OF_ALL | _CREATE | _ALTER | _CLUSTER_ACTION | _IDEMPOTENT_WRITE
+_OF_ALL = (Operation.DESCRIBE, Operation.DESCRIBE_CONFIGS, Operation.ALTER_CONFIGS)
+_OPERATIONS = {  # those that Kafka defines for each type of resource
+    ResourceType.TOPIC: (
+        *_OF_ALL,
+        Operation.READ,
+        Operation.WRITE,
+        Operation.CREATE,
+        Operation.DELETE,
+        Operation.ALTER,
+    ),
+    ResourceType.GROUP: (*_OF_ALL, Operation.READ, Operation.DELETE),
+    ResourceType.CLUSTER: (
+        *_OF_ALL,
+        Operation.CREATE,
+        Operation.ALTER,
+        Operation.CLUSTER_ACTION,
+        Operation.IDEMPOTENT_WRITE,
+    ),
+}
+_ALL = {kind: sum(1 << operation for operation in operations) for kind, operations in _OPERATIONS.items()}
+
+
+def authorized_operations(context: RequestContext, kind: ResourceType, name: str = CLUSTER) -> int:
+    """Return the bits of the allowed operations. A client that may not describe the resource gets none."""
+    if context.view.image.authorizer is None:
+        return _ALL[kind]
+    if not context.may(Operation.DESCRIBE, kind, name):
+        return 0
+    return sum(1 << operation for operation in _OPERATIONS[kind] if context.may(operation, kind, name))

@@ -9,9 +9,11 @@ requests. A handler may await only the methods of its context: no sleep and no s
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
+from itertools import compress
 from typing import Any, Protocol, TypeVar, cast
 
 from ...actors.kernel import Message
+from ...actors.messages.acls import Operation, ResourceType
 from ...actors.messages.groups import GroupReply
 from .client_session import ClientSession
 from .codec import Header, write_response_in_slices
@@ -106,6 +108,27 @@ class RequestContext:
     def host(self) -> str:
         """The address of the client, as Kafka prints it."""
         return f"/{self.session.host}"
+
+    def may(self, operation: Operation, kind: ResourceType, name: str) -> bool:
+        """Whether the ACLs allow this to the client now."""
+        authorizer = self.view.image.authorizer
+        return authorizer is None or authorizer.allows(self.session.identity, operation, kind, name)
+
+    def authorize(self, operation: Operation, kind: ResourceType, name: str) -> bool:
+        """Like `may`, for a resource that the request names: a refusal is an event."""
+        state, client = self._dispatcher.state, self.session.identity
+        authorizer = state.view.image.authorizer
+        if authorizer is None or authorizer.allows(client, operation, kind, name):
+            return True
+        state.access_refusals.report("operation", *client, authorizer.explain(client, operation, kind, name))
+        return False
+
+    async def describable(self, kind: ResourceType, found: list[T], name: Callable[[T], str] = str) -> list[T]:
+        """Filter a list for a response: keep the resources that the client may describe."""
+        if self.view.image.authorizer is None:
+            return found
+        allowed = await self.in_slices(self.may(Operation.DESCRIBE, kind, name(each)) for each in found)
+        return list(compress(found, allowed))
 
     def tell(self, actor: str, message: Message) -> None:
         """Send a message to an actor of this node. Its answers come back to this request, in order."""

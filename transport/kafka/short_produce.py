@@ -10,6 +10,7 @@ from __future__ import annotations
 import struct
 
 from ...actors.kernel import Payload
+from ...actors.messages.acls import Operation, ResourceType
 from ...actors.messages.envelope import Partition
 from ...actors.messages.produce import Produce, ProduceBatch, Produced
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
@@ -24,6 +25,7 @@ from .wire import Records
 VERSIONS = range(9, 12)  # they have the same layout
 
 _API = APIS[0]
+_WRITE, _TOPIC = Operation.WRITE, ResourceType.TOPIC
 _ONE = 2  # a compact length is one more than the number of elements
 _HEADER = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
 _REQUEST = struct.Struct(">HhiBB")  # header tags and transactional id, acks, timeout, topics, length of the name
@@ -90,7 +92,10 @@ def short_produce(dispatcher: Dispatch, session: ClientSession, number: int, fra
         return None
     records = frame[at:end]
     listener = dispatcher.state
-    topic = listener.view.image.topic(name)
+    image = listener.view.image
+    if image.authorizer is not None and not image.authorizer.allows(session.identity, _WRITE, _TOPIC, name):
+        return None
+    topic = image.topic(name)
     if topic is None or not 0 <= index < topic.partitions or name in INTERNAL_TOPICS:
         return None
     if listener.refused.knows((name, index), records):

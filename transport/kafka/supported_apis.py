@@ -94,7 +94,7 @@ def shown(level: int = HIGHEST_LEVEL) -> list[AdvertisedApi]:
 
 def handler_of(header: Header, *, guarded: bool = False) -> Handler:
     """Return the handler of a request for an API that is served. If `guarded`, ACLs apply to the request."""
-    return _handler(header.api.key)
+    return _handler(header.api.key, guarded)
 
 
 def waits_for_level(key: int, level: int) -> bool:
@@ -103,7 +103,8 @@ def waits_for_level(key: int, level: int) -> bool:
 
 
 @cache
-def _handler(key: int) -> Handler:
+def _handler(key: int, guarded: bool) -> Handler:
     api = APIS[key]
     module = import_module(f".apis.{SERVED[api.name]}", __package__)
-    return handler(getattr(module, api.module))
+    run = handler(getattr(module, api.module))
+    return handler(import_module(".access.guard", __package__).guard(api.name, run)) if guarded else run

@@ -7,9 +7,9 @@ answered at once, with an assignment only if it has changed.
 from __future__ import annotations
 
 from ....actors.errors import ErrorCode
+from ....actors.messages.acls import Operation, ResourceType
 from ....actors.messages.group_admin import CONSUMER, DescribeGroup, GroupDescribed, MemberDescription
 from ....actors.messages.groups import JOINING, GroupHeartbeat, GroupHeartbeatDone, TopicPartitions
-from ..authorized_operations import GROUP_OPERATIONS
 from ..messages import consumer_group_describe as described
 from ..messages.consumer_group_describe import ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse
 from ..messages.consumer_group_heartbeat import (
@@ -21,7 +21,7 @@ from ..messages.consumer_group_heartbeat import (
 from ..metadata_view import MetadataView, topic_id_of, uuid_of
 from ..request_context import GROUPS, RequestContext
 from .classic_groups import ANY_TERM
-from .group_admin import is_missing
+from .group_admin import add_operations, is_missing
 
 PROTOCOLS = "group.coordinator.rebalance.protocols"
 
@@ -42,6 +42,9 @@ async def consumer_group_heartbeat(
     problem = _problem(request, context.version)
     if problem is not None:
         return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=problem)
+    guarded = context.view.image.authorizer is not None
+    if guarded and (reason := await _forbidden_topic(request.subscribed_topic_names or [], context)):
+        return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED, error_message=reason)
     owned = request.topic_partitions
     done = await context.ask(
         GROUPS,
@@ -60,6 +63,7 @@ async def consumer_group_heartbeat(
             assignor=request.server_assignor,
             client_id=context.client,
             host=context.host,
+            identity=context.session.identity if guarded else None,
         ),
         GroupHeartbeatDone,
     )
@@ -75,6 +79,12 @@ async def consumer_group_heartbeat(
         heartbeat_interval_ms=done.heartbeat_ms,
         assignment=None if assigned is None else Assignment([_topic(topic) for topic in assigned]),
     )
+
+
+async def _forbidden_topic(names: list[str], context: RequestContext) -> str:
+    """Return a sentence about the first topic that the client may not describe, or an empty string."""
+    allowed = await context.in_slices(context.authorize(Operation.DESCRIBE, ResourceType.TOPIC, name) for name in names)
+    return "" if all(allowed) else f"The client may not DESCRIBE topic {names[allowed.index(False)]!r:.300}."
 
 
 def _problem(request: ConsumerGroupHeartbeatRequest, version: int) -> str | None:
@@ -100,10 +110,21 @@ async def consumer_group_describe(
     asked = [DescribeGroup(place, group, ANY_TERM) for place, group in enumerate(request.group_ids)]
     answers = await context.ask_each(GROUPS, asked, GroupDescribed)
     groups = [_group(name, found, context.view) for name, found in zip(request.group_ids, answers, strict=True)]
-    for group in groups:
-        if request.include_authorized_operations and not group.error_code:
-            group.authorized_operations = GROUP_OPERATIONS
+    if request.include_authorized_operations:
+        await add_operations(groups, context)
+    if context.view.image.authorizer is not None:
+        groups = await context.in_slices(_if_describable(group, context) for group in groups)
     return ConsumerGroupDescribeResponse(groups=groups)
+
+
+def _if_describable(group: described.DescribedGroup, context: RequestContext) -> described.DescribedGroup:
+    """Refuse the whole group if its members have partitions of a topic that the client may not describe."""
+    shares = (share for member in group.members for share in (member.assignment, member.target_assignment))
+    names = sorted({topic.topic_name for share in shares for topic in share.topic_partitions})
+    if all(context.authorize(Operation.DESCRIBE, ResourceType.TOPIC, name) for name in names):
+        return group
+    reason = "The group reads a topic that the client may not DESCRIBE."
+    return described.DescribedGroup(ErrorCode.TOPIC_AUTHORIZATION_FAILED, reason, group.group_id)
 
 
 def _group(name: str, found: GroupDescribed, view: MetadataView) -> described.DescribedGroup:

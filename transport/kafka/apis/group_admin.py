@@ -6,8 +6,11 @@ know both protocols send ConsumerGroupDescribe first.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from ....actors.errors import ErrorCode
 from ....actors.groups.admin import STABLE
+from ....actors.messages.acls import CLUSTER, Operation, ResourceType
 from ....actors.messages.group_admin import (
     CLASSIC,
     DeleteGroup,
@@ -17,7 +20,8 @@ from ....actors.messages.group_admin import (
     GroupsListed,
     ListGroups,
 )
-from ..authorized_operations import GROUP_OPERATIONS
+from ..authorized_operations import authorized_operations
+from ..messages.consumer_group_describe import DescribedGroup as ConsumerGroup
 from ..messages.delete_groups import DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse
 from ..messages.describe_groups import (
     DescribedGroup,
@@ -40,10 +44,17 @@ async def describe_groups(request: DescribeGroupsRequest, context: RequestContex
     asked = [DescribeGroup(place, group, ANY_TERM) for place, group in enumerate(request.groups)]
     answers = await context.ask_each(GROUPS, asked, GroupDescribed)
     groups = [_group(name, found, context.version) for name, found in zip(request.groups, answers, strict=True)]
-    for group in groups:
-        if request.include_authorized_operations and not group.error_code:
-            group.authorized_operations = GROUP_OPERATIONS
+    if request.include_authorized_operations:
+        await add_operations(groups, context)
     return DescribeGroupsResponse(groups=groups)
+
+
+async def add_operations(groups: Iterable[DescribedGroup | ConsumerGroup], context: RequestContext) -> None:
+    """Give each group that has no error the operations that the client may perform on it."""
+    found = [group for group in groups if not group.error_code]
+    masks = await context.in_slices(authorized_operations(context, ResourceType.GROUP, each.group_id) for each in found)
+    for group, mask in zip(found, masks, strict=True):
+        group.authorized_operations = mask
 
 
 async def is_missing(group: str, context: RequestContext) -> bool:
@@ -81,9 +92,12 @@ async def list_groups(request: ListGroupsRequest, context: RequestContext) -> Li
     """Return the groups that this broker coordinates. Clients ask every broker."""
     asked = ListGroups(context.number, request.states_filter, request.types_filter)
     listed = await context.ask(GROUPS, asked, GroupsListed)
+    groups = listed.groups
+    if not context.may(Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER):
+        groups = await context.describable(ResourceType.GROUP, groups, lambda group: group.group)
     return ListGroupsResponse(
         error_code=known_error(listed),
-        groups=[ListedGroup(group.group, group.protocol_type, group.state, group.kind) for group in listed.groups],
+        groups=[ListedGroup(group.group, group.protocol_type, group.state, group.kind) for group in groups],
     )
 
 

@@ -10,6 +10,7 @@ offset, and -1 for the latest.
 from __future__ import annotations
 
 from ....actors.errors import ErrorCode
+from ....actors.messages.acls import ResourceType
 from ....actors.messages.envelope import Partition
 from ....actors.messages.offsets import (
     CommitOffsets,
@@ -143,7 +144,12 @@ async def _fetch(
         for place, group in enumerate(groups)
     ]
     answers = await context.ask_each(GROUPS, asked, OffsetsFetched)
-    return [_fetched(view, group, answer) for group, answer in zip(groups, answers, strict=True)]
+    fetched = [_fetched(view, group, answer) for group, answer in zip(groups, answers, strict=True)]
+    if view.image.authorizer is not None:
+        for group, found in zip(groups, fetched, strict=True):
+            if group.topics is None and found.topics:
+                found.topics = await context.describable(ResourceType.TOPIC, found.topics, lambda topic: topic.name)
+    return fetched
 
 
 def _wanted(view: MetadataView, topics: list[OffsetFetchRequestTopics]) -> list[Partition]:

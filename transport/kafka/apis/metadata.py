@@ -9,6 +9,8 @@ creates a topic. So do we if the cluster is like Kafka, or if the topic was dele
 Leader epochs in responses never decrease, because they come from committed metadata. This matters because clients
 ignore an older epoch forever (KIP-320). If the leader in a response may have failed just now, the response waits until
 that is decided (`failed_brokers.py`).
+
+A client sees only the topics that it may DESCRIBE, and needs CREATE for an automatic creation.
 """
 
 from __future__ import annotations
@@ -19,10 +21,11 @@ from functools import partial
 from ....actors.clients.commands import AlterCluster, ClientCommand
 from ....actors.controller.topics import name_problem
 from ....actors.errors import ErrorCode
+from ....actors.messages.acls import CLUSTER, Operation, ResourceType
 from ....actors.messages.admin import CreateTopic
 from ....actors.metadata.internal_topics import INTERNAL_TOPICS
 from ....actors.metadata.state import PartitionState, TopicState
-from ..authorized_operations import CLUSTER_OPERATIONS, TOPIC_OPERATIONS
+from ..authorized_operations import authorized_operations
 from ..failed_brokers import DOUBT_MS
 from ..gateway import CommandOutcome, forward
 from ..limits import Limits
@@ -47,6 +50,8 @@ from ..request_context import RequestContext
 from ..wire import NO_UUID
 from .partition_errors import partition_error
 
+TOPIC, FORBIDDEN = ResourceType.TOPIC, ErrorCode.TOPIC_AUTHORIZATION_FAILED
+
 IDS_FROM = 12
 """The first version of Metadata that can ask for a topic by its id. Versions 10 and 11 only have the field."""
 
@@ -64,17 +69,19 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
     view = context.view
     if request.topics is None or (context.version == 0 and not request.topics):
         await _await_settled_leaders(view.image.topics.values(), context)
-        every = map(view.topic, sorted(view.image.topic_ids))
+        every = map(view.topic, await context.describable(TOPIC, sorted(view.image.topic_ids)))
         topics = await context.in_slices(_known(context, topic) for topic in every if topic is not None)
     elif context.version < IDS_FROM and any(one.name is None or one.topic_id != NO_UUID for one in request.topics):
         refused = [MetadataResponseTopic(ErrorCode.INVALID_REQUEST, one.name, one.topic_id) for one in request.topics]
         return MetadataResponse(topics=refused)
     else:
         request.topics = list({(wanted.name, wanted.topic_id): wanted for wanted in request.topics}.values())
+        forbidden = await _take_forbidden(request, context)
         refusals, withheld = await _create_missing(request, context)
         named = [_found(view, wanted) for wanted in request.topics]
         await _await_settled_leaders([topic for topic in named if topic is not None], context)
         topics = await context.in_slices(_topic(context, wanted, refusals, withheld) for wanted in request.topics)
+        topics += forbidden
     places = context.listener.failed_brokers.listed(context.listener.now)
     response = MetadataResponse(
         brokers=[MetadataResponseBroker(*place) for place in places],
@@ -83,12 +90,42 @@ async def metadata(request: MetadataRequest, context: RequestContext) -> Metadat
         topics=topics,
     )
     if request.include_cluster_authorized_operations:
-        response.cluster_authorized_operations = CLUSTER_OPERATIONS
+        response.cluster_authorized_operations = authorized_operations(context, ResourceType.CLUSTER)
     if request.include_topic_authorized_operations:
-        for described in topics:
-            if described.name is not None:
-                described.topic_authorized_operations = TOPIC_OPERATIONS
+        await _add_operations(topics, context)
     return response
+
+
+async def _take_forbidden(request: MetadataRequest, context: RequestContext) -> list[MetadataResponseTopic]:
+    """Remove the topics that the client may not describe from the request, and return their answers."""
+    if context.view.image.authorizer is None:
+        return []
+
+    def refusal(wanted: MetadataRequestTopic) -> MetadataResponseTopic | None:
+        if wanted.topic_id == NO_UUID:
+            name = wanted.name or ""
+            return (
+                None if context.authorize(Operation.DESCRIBE, TOPIC, name) else MetadataResponseTopic(FORBIDDEN, name)
+            )
+        topic = context.view.topic_by_uuid(wanted.topic_id)  # if it is unknown now, it must not be described later
+        if topic is not None and context.authorize(Operation.DESCRIBE, TOPIC, topic.name):
+            return None
+        return MetadataResponseTopic(ErrorCode.UNKNOWN_TOPIC_ID if topic is None else FORBIDDEN, None, wanted.topic_id)
+
+    named = request.topics or []
+    refusals = await context.in_slices(map(refusal, named))
+    request.topics = [wanted for wanted, refused in zip(named, refusals, strict=True) if refused is None]
+    return [refused for refused in refusals if refused is not None]
+
+
+async def _add_operations(
+    topics: Iterable[MetadataResponseTopic | DescribeTopicPartitionsResponseTopic], context: RequestContext
+) -> None:
+    def add(topic: MetadataResponseTopic | DescribeTopicPartitionsResponseTopic) -> None:
+        if topic.name is not None and topic.error_code != FORBIDDEN:
+            topic.topic_authorized_operations = authorized_operations(context, TOPIC, topic.name)
+
+    await context.in_slices(map(add, topics))
 
 
 async def describe_cluster(request: DescribeClusterRequest, context: RequestContext) -> DescribeClusterResponse:
@@ -102,7 +139,7 @@ async def describe_cluster(request: DescribeClusterRequest, context: RequestCont
         brokers += [DescribeClusterBroker(*place, is_fenced=True) for place in view.fenced()]
     response = DescribeClusterResponse(cluster_id=view.cluster_id, controller_id=view.controller(), brokers=brokers)
     if request.include_cluster_authorized_operations:
-        response.cluster_authorized_operations = CLUSTER_OPERATIONS
+        response.cluster_authorized_operations = authorized_operations(context, ResourceType.CLUSTER)
     return response
 
 
@@ -127,7 +164,14 @@ async def _create_missing(request: MetadataRequest, context: RequestContext) -> 
     }
     if not (context.listener.limits.auto_create_topics_enable and request.allow_auto_topic_creation):
         return refusals, set()
-    wanted = [name for name in missing if not name_problem(name) and name not in INTERNAL_TOPICS]
+    if missing and not context.may(Operation.CREATE, ResourceType.CLUSTER, CLUSTER):
+        allowed = await context.in_slices(context.authorize(Operation.CREATE, TOPIC, name) for name in missing)
+        refusals |= {name: FORBIDDEN for name, may in zip(missing, allowed, strict=True) if not may}
+    wanted = [
+        name
+        for name in missing
+        if refusals[name] is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and name not in INTERNAL_TOPICS
+    ]
     refusals.update(dict.fromkeys(wanted, ErrorCode.LEADER_NOT_AVAILABLE))
     image = context.view.image
     withheld = set(wanted) if image.like_kafka or not wanted else image.deleted_recently(wanted)
@@ -204,7 +248,8 @@ async def describe_topic_partitions(
 ) -> DescribeTopicPartitionsResponse:
     """Describe topics in the order of their names, up to the requested number of partitions (KIP-966)."""
     view = context.view
-    names = sorted({topic.name for topic in request.topics} or set(view.image.topic_ids))
+    named = sorted({topic.name for topic in request.topics})
+    names = named or await context.describable(TOPIC, sorted(view.image.topic_ids))
     cursor = request.cursor
     start = 0 if cursor is None else cursor.partition_index
     if cursor is not None:
@@ -212,7 +257,13 @@ async def describe_topic_partitions(
             refused = [DescribeTopicPartitionsResponseTopic(ErrorCode.INVALID_REQUEST, name) for name in names]
             return DescribeTopicPartitionsResponse(topics=refused)
         names = [name for name in names if name >= cursor.topic_name]
-        start = start if names[:1] == [cursor.topic_name] else 0
+    forbidden: set[str] = set()
+    if named and view.image.authorizer is not None:
+        allowed = await context.in_slices(context.authorize(Operation.DESCRIBE, TOPIC, name) for name in names)
+        forbidden = {name for name, may in zip(names, allowed, strict=True) if not may}
+        names = [name for name in names if name not in forbidden]
+    if cursor is not None and names[:1] != [cursor.topic_name]:
+        start = 0
     left = min(
         max(1, request.response_partition_limit), int(view.image.broker_config("max.request.partition.size.limit"))
     )
@@ -237,8 +288,8 @@ async def describe_topic_partitions(
             following = CursorResponse(name, start + len(states))
             break
         start = 0
-    for described in topics:
-        described.topic_authorized_operations = TOPIC_OPERATIONS
+    await _add_operations(topics, context)
+    topics += [DescribeTopicPartitionsResponseTopic(FORBIDDEN, name) for name in sorted(forbidden)]
     return DescribeTopicPartitionsResponse(topics=topics, next_cursor=following)
 
 

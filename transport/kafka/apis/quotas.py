@@ -79,7 +79,7 @@ async def alter_client_quotas(request: AlterClientQuotasRequest, context: Reques
     return AlterClientQuotasResponse(entries=answers)
 
 
-def altered_entry(entry: altered.EntryData, error: ErrorCode, sentence: str | None) -> altered.EntryDataResponse:
+def altered_entry(entry: altered.EntryData, error: int, sentence: str | None) -> altered.EntryDataResponse:
     """Return the answer to one entry of AlterClientQuotas."""
     entity = [altered.EntityDataResponse(*part) for part in _names(entry).items()]
     return altered.EntryDataResponse(error, sentence, entity)

@@ -11,6 +11,7 @@ from ....actors.clients.commands import AlterCluster, ClientCommand, Failure, Wh
 from ....actors.controller.configs import topic_entries
 from ....actors.controller.topics import NO_DELETION
 from ....actors.errors import ErrorCode
+from ....actors.messages.acls import Operation, ResourceType
 from ....actors.messages.admin import AdminDone, ConfigEntry, ConfigSource, CreateTopic, DeleteTopic, DeleteTopics
 from ....actors.messages.envelope import TopicId
 from ....actors.metadata.broker_configs import DELETE_TOPICS
@@ -44,7 +45,7 @@ async def create_topics(request: CreateTopicsRequest, context: RequestContext) -
     results = {topic.name: _refused(topic, times[topic.name]) for topic in request.topics}
     making = [topic for topic in request.topics if results[topic.name] is None]
     outcomes = await forward(context, [partial(_create_command, topic, request) for topic in making])
-    made = await context.in_slices(map(partial(_creation_result, context.view), making, outcomes))
+    made = await context.in_slices(map(partial(_creation_result, context), making, outcomes))
     results.update((result.name, result) for result in made)
     return CreateTopicsResponse(topics=[result for result in results.values() if result is not None])
 
@@ -83,11 +84,14 @@ def _create_command(topic: CreatableTopic, request: CreateTopicsRequest, token: 
     return AlterCluster(token, topic.name, wanted, max(request.timeout_ms, 0), led)
 
 
-def _creation_result(view: MetadataView, topic: CreatableTopic, outcome: CommandOutcome) -> CreatableTopicResult:
+def _creation_result(context: RequestContext, topic: CreatableTopic, outcome: CommandOutcome) -> CreatableTopicResult:
     """Describe the topic from the request, because after a validation it does not exist (KIP-525)."""
     if outcome.failure is not None:
         return _error_result(topic.name, *kafka_error(outcome.failure))
     assert isinstance(outcome.answer, AdminDone), "the controller answers CreateTopic with AdminDone"
+    view, topic_id = context.view, uuid_of(outcome.answer.topic_id)
+    if not context.may(Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, topic.name):
+        return CreatableTopicResult(topic.name, topic_id, 0, None, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     defaults = view.image.defaults
     assert defaults is not None, "the controller writes the defaults before it registers a broker"
     partitions, replication = topic.num_partitions, topic.replication_factor
@@ -96,7 +100,7 @@ def _creation_result(view: MetadataView, topic: CreatableTopic, outcome: Command
     entries = for_kafka_clients(topic_entries(view.image, _configs(topic)), view)
     return CreatableTopicResult(
         topic.name,
-        uuid_of(outcome.answer.topic_id),
+        topic_id,
         error_message=None,
         num_partitions=defaults.partitions if partitions == -1 else partitions,
         replication_factor=defaults.replication if replication == -1 else replication,

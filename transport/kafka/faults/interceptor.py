@@ -13,6 +13,8 @@ from ....storage.records.batch import HEADER_SIZE, parse_header
 from ...clock import wall_ns
 from ..codec import write_response
 from ..connection import Connection
+from ..entries.layouts import Subject, levels_of, narrowed, subjects
+from ..entries.refusals import Path, Refusal, Split, Splitter, merged
 from ..messages.alter_configs import AlterConfigsRequest
 from ..messages.alter_user_scram_credentials import AlterUserScramCredentialsRequest
 from ..messages.fetch import FetchRequest
@@ -23,12 +25,11 @@ from ..messages.sasl_authenticate import SaslAuthenticateRequest
 from ..metadata_view import MetadataView
 from ..request_context import Handler, Rejected, RequestContext
 from ..wire import Schema
-from .layouts import Subject, levels_of, narrowed, subjects
-from .refusals import chooses, merged, split
 from .request_log import Request, RequestLog
 from .rules import FaultRule, FaultRules
 
 FOR_EVER_MS = 2**31 - 1
+MESSAGE = "A protocol fault was injected."
 
 _SECRET_CONFIG = re.compile(r"(password|secret|secret\.key|jaas\.config|keystore\.key)$")
 
@@ -49,12 +50,12 @@ class Interceptor:
         """Return the response to a request, as `run` does. Raises Rejected to close the connection."""
         whole = narrowed(Subject(), request, "group", self._topic_name)
         named = list(subjects(request, levels_of(context.header.api, context.version), whole, self._topic_name))
-        name, rule = self._claim(request, context, named)
+        name, rule = await self._claim(request, context, named)
         self._log.write(self._entry(request, context, named, rule))
         if rule is None and isinstance(request, FetchRequest):
             # A consumer fetches ahead, so its next fetch already waits for records when a test adds a fault.
             response = await self._apply(name, None, run, request, context, connection)
-            name, rule = ("", None) if connection.closing else self._claim(request, context, named)
+            name, rule = ("", None) if connection.closing else await self._claim(request, context, named)
             if rule is None:
                 return response
             self._log.write(self._entry(request, context, named, rule))
@@ -87,15 +88,17 @@ class Interceptor:
             connection.send(write_response(context.header, response))
         raise Rejected(f"a protocol fault for {rule.api} asks for it")
 
-    def _claim(self, request: Schema, context: RequestContext, named: list[Subject]) -> tuple[str, FaultRule | None]:
+    async def _claim(
+        self, request: Schema, context: RequestContext, named: list[Subject]
+    ) -> tuple[str, FaultRule | None]:
         """Return the fault for this request with its name, and count it. None: there is no fault."""
         for name, rule in self._rules.read().items():
             if (
                 rule.api == context.header.api.name
                 and rule.node in (None, self._node)
                 and rule.client_id in (None, context.client)
-                and any(chooses(rule, subject) for subject in named)
-                and (rule.action != "error" or split(request, context.header, rule, self._topic_name).errors)
+                and any(_chooses(rule, subject) for subject in named)
+                and (rule.action != "error" or (await self._split(request, rule, context)).errors)
                 and self._rules.claim(name, rule)
             ):
                 return name, rule
@@ -115,7 +118,7 @@ class Interceptor:
                 del self._held[connection]
 
     async def _refuse(self, rule: FaultRule, run: Handler, request: Schema, context: RequestContext) -> Schema | None:
-        rest, errors = split(request, context.header, rule, self._topic_name)
+        rest, errors = await self._split(request, rule, context)
         assert errors is not None, "a fault that matched has error codes"
         if rule.when == "handled":
             rest = request
@@ -130,7 +133,19 @@ class Interceptor:
             raise Rejected(f"acks=0 and a protocol fault answered {rule.effect}")
         if response is None:
             return errors
-        return merged(response, errors, levels_of(context.header.api, context.version), self._topic_name)
+        return await merged(response, errors, context, self._topic_name)
+
+    async def _split(self, request: Schema, rule: FaultRule, context: RequestContext) -> Split:
+        kinds = [level.kind for level in levels_of(context.header.api, context.version)]
+        whole, refusal = narrowed(Subject(), request, "group", self._topic_name), Refusal(rule.error, MESSAGE)
+
+        def choose(path: Path) -> Refusal | None:
+            subject = whole
+            for entry, kind in zip(path[1:], kinds, strict=False):
+                subject = narrowed(subject, entry, kind, self._topic_name)
+            return refusal if _chooses(rule, subject) else None
+
+        return await Splitter(context, choose, partitions=True).split(request)
 
     def _topic_name(self, topic_id: bytes) -> str | None:
         topic = self._view.topic_by_uuid(topic_id)
@@ -153,12 +168,18 @@ class Interceptor:
         )
 
 
+def _chooses(rule: FaultRule, subject: Subject) -> bool:
+    """Whether the subject passes the fault's filters for group, topic and partition."""
+    wanted = (rule.group, rule.topic, rule.partition)
+    return all(one is None or one == found for one, found in zip(wanted, subject, strict=True))
+
+
 def _note_refused(rule: FaultRule, request: ProduceRequest, context: RequestContext) -> None:
     """Keep a producer's next batches from overtaking the refused ones, as after a real refusal."""
     now = Millis(int(context.listener.now * 1000))
     for topic in request.topic_data:
         for data in topic.partition_data:
-            if data.records is not None and chooses(rule, Subject(None, topic.name, data.index)):
+            if data.records is not None and _chooses(rule, Subject(None, topic.name, data.index)):
                 context.listener.refused.refused((topic.name, data.index), data.records, now)
 
 
