@@ -3,6 +3,7 @@
 import json
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,12 +13,17 @@ from barnabas.cli.main import main
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, read_response, write_response
-from barnabas.transport.kafka.faults import layouts, refusals
+from barnabas.transport.kafka.entries import layouts, refusals
 from barnabas.transport.kafka.faults.request_log import RequestLog, read_requests
-from barnabas.transport.kafka.faults.rules import FaultRule
+from barnabas.transport.kafka.messages import alter_configs
+from barnabas.transport.kafka.messages.alter_user_scram_credentials import (
+    AlterUserScramCredentialsRequest,
+    ScramCredentialUpsertion,
+)
 from barnabas.transport.kafka.messages.list_groups import ListGroupsRequest
 from barnabas.transport.kafka.messages.metadata import MetadataRequest, MetadataRequestTopic
 from barnabas.transport.kafka.messages.produce import PartitionProduceData
+from barnabas.transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest
 from support.kafka_client import Closed, KafkaClient, batch, produce_request, values
 from support.real_clusters import eventually
 
@@ -151,14 +157,34 @@ def test_the_error_reaches_the_wire_in_every_version(name):
     for version in range(api.least, api.newest + 1):
         header, levels = Header(api, version, 1, ""), layouts.levels_of(api, version)
         request = filled(layouts.schema_of(api, "Request"), levels)
-        rules = [FaultRule("error", name, "received", 77)]
-        if "partition" in layouts.kinds_of(api):
-            rules.append(FaultRule("error", name, "received", 77, topic="t", partition=0))
-        for rule in rules:
-            rest, errors = refusals.split(request, header, rule, lambda _: "t")
+        for depth in (0, len(levels)):  # the whole request, and its innermost entry
+
+            def choose(path, depth=depth):
+                return refusals.Refusal(77, "") if len(path) > depth else None
+
+            splitter = refusals.Splitter(SimpleNamespace(header=header), choose, partitions=True)
+            with pytest.raises(StopIteration) as finished:
+                splitter.split(request).send(None)
+            rest, errors = finished.value.value
             frame = memoryview(b"".join(write_response(header, errors)))[4:]
             assert rest is None
             assert "error_code=77" in repr(read_response(header, frame)), version
+
+
+def test_the_request_log_has_no_passwords(cluster, client):
+    secret = b"very secret"
+    client.ask(AlterUserScramCredentialsRequest(upsertions=[ScramCredentialUpsertion("ada", 1, 1, secret, secret)]))
+    config = alter_configs.AlterableConfig("listener.name.ssl.ssl.key.password", secret.decode())
+    client.ask(alter_configs.AlterConfigsRequest([alter_configs.AlterConfigsResource(4, "1", [config])], True))
+    client.ask(SaslAuthenticateRequest(b"\0ada\0" + secret))
+    [user], [resource], [login] = (
+        cluster.requests(api) for api in ("AlterUserScramCredentials", "AlterConfigs", "SaslAuthenticate")
+    )
+    assert user.body["upsertions"] == [
+        {"name": "ada", "mechanism": 1, "iterations": 1, "salt": "", "salted_password": ""}
+    ]
+    assert resource.body["resources"][0]["configs"] == [{"name": config.name, "value": ""}]
+    assert login.body == {"auth_bytes": ""}
 
 
 def test_the_request_log_keeps_only_the_newest_requests(cluster, client, topic, tmp_path):

@@ -27,7 +27,7 @@ class Listener:
     def __init__(self):
         self.state = self
         topics = {name: SimpleNamespace(id=name, partitions=3) for name in [*NAMES, "x" * 127, "__consumer_offsets"]}
-        image = SimpleNamespace(topic=topics.get, partitions={("t", 0)}, brokers={})
+        image = SimpleNamespace(authorizer=None, topic=topics.get, partitions={("t", 0)}, brokers={})
         self.view = MetadataView(SimpleNamespace(image=image), 1, "cluster", "PLAINTEXT")
         self.now, self.messages, self.lines = 1.0, [], []
         self.refused, self.refusals = RefusedBatches(), RefusalLog(self.lines.append)
