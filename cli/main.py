@@ -31,8 +31,8 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "schemas", "delete_records",
-    "access", "brokers", "reassign", "elections", "events", "explain", "trace", "dashboard", "chaos.command", "verify",
-    "simulate.command", "demo", "learn", "bench", "completion",
+    "security", "access", "brokers", "reassign", "elections", "events", "explain", "trace", "dashboard",
+    "chaos.command", "verify", "simulate.command", "demo", "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
 _OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "schema": "schemas", "topic": "topics"}

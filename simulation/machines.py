@@ -40,6 +40,7 @@ class Machines:
         self.shape = shape
         self.group_settings = GroupCoordinatorSettings()
         self.static_configs = {RETENTION_CHECK: "1000"}  # short, so that records expire within a run
+        self.first_level = 1  # the cluster level of the new cluster
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
         letter = "b" if shape.combined else "k"
         voters = range(shape.first_id, shape.first_id + shape.controllers)
@@ -99,6 +100,9 @@ class Machines:
                 snapshot_records=SNAPSHOT_RECORDS,
                 default_replication=self.shape.replication,
                 default_configs={"min.insync.replicas": str(self.shape.min_insync)},
+                static_configs=self.static_configs,
+                first_level=self.first_level,
+                wanted_level=self.first_level,
             )
             actors |= controller_actors(config, raft)
         if boot.name in self.brokers:

@@ -28,6 +28,7 @@ from .workloads.kafka import KafkaWorkload
 from .workloads.levels import LevelsWorkload
 from .workloads.log import LogWorkload
 from .workloads.retention import RetentionWorkload
+from .workloads.security import SecurityWorkload
 
 if TYPE_CHECKING:
     from .run import Simulation
@@ -40,6 +41,7 @@ _ALL: tuple[type[Workload], ...] = (
     CompactedTopicWorkload,
     LevelsWorkload,
     KafkaWorkload,
+    SecurityWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""

@@ -36,12 +36,13 @@ from ..metadata.records import AclsChanged, QuotaChanged, UserChanged, UserDelet
 from ..metadata.scram_keys import ITERATIONS
 from .admin_requests import AdminRequestRefused, AdminResult
 
+# Each node holds all of these in memory, and each snapshot has them.
 MAX_USERS = 10_000
 MAX_KEYS = 100  # of one user
-MAX_ACLS = 100_000
+MAX_ACLS = 100_000  # Kafka has no limit, and large clusters have some ten thousand
 MAX_QUOTAS = 10_000  # entities
 MAX_NAME_CHARS = 1_000  # of a user, principal, client id or resource; the subject of a certificate is a principal
-MAX_SALT_BYTES = 1_024
+MAX_SALT_BYTES = 1_024  # clients send 16 to 64
 MAX_COMPARISONS = 2_000_000  # of filters with ACLs in one request: about a second
 
 _Z85_KEY = re.compile(r"[0-9A-Za-z.\-:+=^!/*?&<>()\[\]{}@%$#]{40}")

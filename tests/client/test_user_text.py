@@ -19,6 +19,7 @@ from barnabas.cli.chaos import scenario
 from barnabas.cli.common.arguments import PATHS
 from barnabas.cli.common.partition_arguments import targets_in
 from barnabas.cli.schemas import _candidate
+from barnabas.cli.security.users import _first_line
 from barnabas.client.user_text import NotText, expand_home, read_properties, read_user_lines
 from barnabas.cluster.config import loading
 from barnabas.simulation import history
@@ -40,6 +41,7 @@ SAMPLES = {
         lambda path: json.loads(_candidate(Namespace(file=str(path), type="avro", reference=[]))["schema"]),
         f'{{"type": "int",\n"doc": "{WORD}"}}\n',
     ),
+    "cli/security/users.py": (lambda path: _first_line(str(path)), f"{WORD}\n"),
     "cluster/config/loading.py": (loading.load, f'[[node]]\nid = 1\nrack = "{WORD}"\n'),
     "client/user_text.py": (read_properties, f"# a comment\nname={WORD}\n"),
     "testing/container.py": (lambda path: KafkaContainer().with_env_file(path).env, f'NAME="{WORD}"\nOTHER=1\n'),
@@ -52,7 +54,7 @@ WITHOUT_SAMPLE = {
 }
 OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
-    *("cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
+    *("cli/security/users", "cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
     *("cluster/launch/container_data", "cluster/launch/start_topics", "testing/container", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),

@@ -13,7 +13,7 @@ from barnabas.actors.controller.partition_elections import fence_changes, unfenc
 from barnabas.actors.controller.topics import create_internal
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message
-from barnabas.actors.messages.admin import AdminDone, AdminRequest, PartitionsDone
+from barnabas.actors.messages.admin import AdminAnswer, AdminDone, AdminRequest, PartitionsDone
 from barnabas.actors.messages.brokers import AlterPartition, IsrChange, PartitionsAltered
 from barnabas.actors.messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from barnabas.actors.messages.envelope import Partition
@@ -77,7 +77,7 @@ class Administered:
             self.image.apply(decision.records, self.image.end)
             self.check()
         reply = decision.reply()
-        assert isinstance(reply, AdminDone | PartitionsDone)
+        assert isinstance(reply, AdminAnswer)
         assert reply.offset == self.image.end
         return replace(reply, offset=-1)
 

@@ -103,6 +103,7 @@ class Home:
             "HOME": str(self.path),
             "LANG": "C.UTF-8",
             "PATH": f"{tools}:{os.environ['PATH']}",
+            "PYTHONPATH": os.environ.get("PYTHONPATH", ""),
             "TERM": "xterm-256color",
             "COLUMNS": str(COLUMNS),
             "LINES": str(LINES),

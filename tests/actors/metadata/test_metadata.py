@@ -92,7 +92,7 @@ def test_loading_a_snapshot_equals_replaying_the_log(seed: int, at: int) -> None
         loaded.apply(batch, loaded.end)
     assert loaded.state_hash() == whole.state_hash()
     assert loaded.to_snapshot() == whole.to_snapshot()
-    unsaved = {"_deleted_names": None, "security": None}  # test_security.py compares the second
+    unsaved = {"_deleted_names": None, "security": None}  # test_security_requests.py compares the second
     assert vars(loaded) | unsaved == vars(whole) | unsaved
 
 

@@ -1,0 +1,184 @@
+"""A workload with users: an operator changes ACLs, and an intruder sends what only nodes may send.
+
+The intruder is a super user, so that only the rule "nodes only" stops it. It copies the messages that nodes send,
+raises their numbers, and sends them to any server.
+
+    S1  No actor runs because of such a message.
+    S2  At the end, the metadata of every node has the operator's acknowledged changes.
+"""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TYPE_CHECKING, ClassVar
+
+from msgspec.structs import asdict, astuple, replace
+
+from ...actors.access_refusals import AccessRefusals
+from ...actors.clients.admin import AdminActor
+from ...actors.clients.commands import AlterCluster, Failure
+from ...actors.clients.leadership_cache import LeadershipCache
+from ...actors.gate.gate import Caller, NativeGate
+from ...actors.kernel import Incarnation, Message, Sender
+from ...actors.levels import HIGHEST_LEVEL
+from ...actors.messages.acls import Acl, AclFilter, Operation, Pattern, Permission, ResourceType
+from ...actors.messages.admin import AdminRequest
+from ...actors.messages.envelope import Envelope
+from ...actors.messages.leadership import TOPIC_LEADERSHIP
+from ...actors.messages.security import AlterUser, CreateAcls, DeleteAcls
+from ...actors.metadata.authorizer import ANONYMOUS, AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
+from ...actors.metadata.image import MetadataImage
+from ...actors.node import Node
+from ..state_views import images_of
+from ..swarm import Shape
+from ..workload import Command, Settings, Workload
+from ..world import Host, NullObserver, World
+
+if TYPE_CHECKING:
+    from ..run import Simulation
+
+HOST = "operator"
+TIMEOUT_MS = 5_000
+INTRUDER = Caller("k" * 40, "10.6.6.6")
+_NOBODY = Incarnation(0)
+
+
+def _acl(number: int) -> Acl:
+    return Acl(ResourceType.TOPIC, f"t{number}", Pattern.PREFIXED, "User:u", "*", Operation.READ, Permission.ALLOW)
+
+
+class ChangeAcl(Command, frozen=True):
+    """Add or remove the ACL with this number."""
+
+    of: ClassVar[str] = "security"
+    number: int
+    add: bool
+
+    def perform(self, workload: Workload) -> None:
+        assert isinstance(workload, SecurityWorkload)
+        acl = _acl(self.number)
+        workload.expected.pop(acl, None)  # until the answer comes
+        request = CreateAcls(0, _NOBODY, [acl]) if self.add else DeleteAcls(0, _NOBODY, [AclFilter(*astuple(acl))])
+        workload.request(request, self)
+
+
+class Forge(Command, frozen=True):
+    """Send a server the last message of one kind that a node has sent, with each whole number raised by `skew`."""
+
+    of: ClassVar[str] = "security"
+    server: str
+    kind: str
+    skew: int
+
+    def perform(self, workload: Workload) -> None:
+        assert isinstance(workload, SecurityWorkload)
+        world, host, seen = workload.world, workload.world.hosts[self.server], workload.overheard.last.get(self.kind)
+        if seen is None or (node := host.node) is None:
+            return
+        numbers = {name: value + self.skew for name, value in asdict(seen.body).items() if type(value) is int}
+        forged = replace(seen, to=seen.to or "broker", to_incarnation=_NOBODY, body=replace(seen.body, **numbers))
+        world.when_ready(host, lambda: world.input(host, lambda: workload.intrude(host, node, forged)))
+
+
+class _Overheard(NullObserver):
+    """Remembers the last message of each kind that only nodes may send."""
+
+    def __init__(self) -> None:
+        self.last: dict[str, Envelope] = {}
+
+    def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
+        if Sender.CLIENT not in envelope.body.sent_by:
+            self.last[type(envelope.body).__name__] = envelope
+
+
+class SecurityWorkload(Workload):
+    """The operator and the intruder."""
+
+    name = "security"
+    on_request = True
+
+    @classmethod
+    def draw(cls, random: Random, shape: Shape) -> Settings | None:
+        return {"every_us": random.randint(20_000, 100_000)}
+
+    def __init__(self, run: Simulation, settings: Settings) -> None:
+        super().__init__(run, settings)
+        self.pending = 0  # requests without an outcome
+        self.expected: dict[Acl, bool] = {}  # whether an ACL exists, by its last acknowledged change
+        self.forged: set[str] = set()  # the kinds of message that the intruder has sent as a known user
+        self.overheard = _Overheard()
+        self._added = 0
+        self.world.observers.append(self.overheard)
+        run.machines.first_level = HIGHEST_LEVEL
+        run.machines.static_configs |= {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: f"{ANONYMOUS};User:intruder"}
+        self.host(HOST, "admin", AdminActor(LeadershipCache(run.machines.brokers), self), [TOPIC_LEADERSHIP])
+        self.clients = [HOST]
+
+    def begin(self) -> None:
+        super().begin()
+        self._register()
+        every_us = int(self.settings["every_us"])
+        self.every(lambda: self.chance.randint(every_us // 2, every_us * 3 // 2), self._draw_step)
+
+    def _register(self) -> None:
+        self.request(AlterUser(0, _NOBODY, "intruder", key=INTRUDER.key), None)
+
+    def _draw_step(self) -> None:
+        """An ACL is removed only after its creation was acknowledged, and is never added again."""
+        present = sorted(int(acl.name[1:]) for acl, exists in self.expected.items() if exists)
+        if self.overheard.last and self.chance.random() < 0.8:
+            kind, server = self.chance.choice(sorted(self.overheard.last)), self.chance.choice(self.run.machines.names)
+            self.ask(Forge(server, kind, self.chance.choice((0, 1, 1000))))
+        elif present and self.chance.random() < 0.4:
+            self.ask(ChangeAcl(self.chance.choice(present), add=False))
+        else:
+            self._added += 1
+            self.ask(ChangeAcl(self._added, add=True))
+
+    def request(self, request: AdminRequest, token: ChangeAcl | None) -> None:
+        """Send a request of the operator. None as token: it registers the intruder."""
+        self.pending += 1
+        command = AlterCluster(token, "the ACLs", lambda n, me: replace(request, id=n, client=me), TIMEOUT_MS)
+        self.world.tell(HOST, "admin", command)
+
+    def intrude(self, host: Host, node: Node, forged: Envelope) -> None:
+        """Deliver a message of the intruder, and complain if it reaches an actor."""
+        node.gate = node.gate or NativeGate(node.actors, AccessRefusals(lambda event: None, lambda: 0.0))
+        kind, ran, node.ran = type(forged.body).__name__, node.ran, set()
+        node.deliver(forged, "@intruder#0", *self.world.times(host), INTRUDER)
+        if node.ran:
+            self.complaints.append(f"S1: {kind} of a user has reached the actor {forged.to} of {host.name}")
+        node.ran |= ran
+        if node.gate.user_of(INTRUDER.key) is not None:
+            self.forged.add(kind)
+
+    def settled(self) -> bool:
+        return not self.pending
+
+    def give_up(self) -> None:
+        self.pending = 0
+
+    def converged(self) -> str | None:
+        for name in self.run.machines.names:
+            for actor, image in images_of(self.world.hosts[name]):
+                assert isinstance(image, MetadataImage)
+                for acl, exists in self.expected.items():
+                    if (acl in image.security.acls) != exists:
+                        return f'S2: the {actor} of {name} {"lacks" if exists else "still has"} the ACL "{acl}"'
+        return None
+
+    # --- Callbacks of the admin client ---
+
+    def answered(self, token: object, answer: Message) -> None:
+        self.pending -= 1
+        if isinstance(token, ChangeAcl):
+            self.expected[_acl(token.number)] = token.add
+
+    def failed(self, token: object, failure: Failure) -> None:
+        self.pending -= 1
+        self.failures[failure.error.name] = self.failures.get(failure.error.name, 0) + 1
+        if token is None and not self.finished:
+            self._register()
+
+    def closed(self) -> None:
+        """Never called: this workload does not need this response."""
