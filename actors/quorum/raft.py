@@ -395,7 +395,9 @@ class Raft:
         ):
             return
         assert self.log is not None
-        if not vote.pre and vote.epoch > self.epoch:
+        # A voter in a higher epoch can never follow this leader. It gets no pre-vote while the leader works, so only
+        # a new election lets it take part again.
+        if vote.epoch > self.epoch and (self.leading or not vote.pre):
             self._unattach(vote.epoch, ctx, f"controller {vote.candidate} is a candidate in epoch {vote.epoch}")
         current = (vote.last_epoch, vote.end) >= (self._records.last_epoch, self.log.end)
         if vote.pre:

@@ -327,6 +327,12 @@ def test_no_pre_vote_for_a_log_that_is_behind() -> None:
     assert not voter.vote(1, candidate=3, last_epoch=1, end=1, pre=True)
 
 
+def test_a_leader_resigns_for_a_voter_that_an_unsuccessful_election_has_left_in_a_higher_epoch() -> None:
+    voter = Voter1().elect()
+    voter.asked(voter.raft.epoch + 1, pre=True)
+    assert (voter.raft.role, voter.raft.epoch) == ("unattached", 2)
+
+
 def test_a_leader_gives_no_pre_vote() -> None:
     voter = Voter1().elect()
     assert not voter.vote(1, candidate=2, last_epoch=9, end=9, pre=True)
