@@ -17,7 +17,7 @@ session of that member ends, and the others get its partitions.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
 from ..errors import ErrorCode
 from ..messages.envelope import Partition
@@ -86,7 +86,7 @@ def _held(group: ClassicGroup, topics: Topics) -> dict[str, list[Partition]]:
     """
     owners: dict[Partition, str] = {}
     for name, member in group.members.items():
-        for partition in by_id(owned_partitions(member.protocols[0].metadata), topics):
+        for partition in _known(group, owned_partitions(member.protocols[0].metadata), topics):
             owners[partition] = name
     for name, member in group.members.items():
         assigned = assigned_partitions(member.assignment) if member.assignment else {}
@@ -94,12 +94,23 @@ def _held(group: ClassicGroup, topics: Topics) -> dict[str, list[Partition]]:
             raise _stays_classic(group, f"the assignment of {name} cannot be read")
         if group.protocol not in STANDARD_ASSIGNORS and has_user_data(member.assignment):
             raise _stays_classic(group, f"its assignor {group.protocol} sends data of its own to the members")
-        for partition in by_id(assigned, topics):
+        for partition in _known(group, assigned, topics):
             owners[partition] = name
     held: dict[str, list[Partition]] = {name: [] for name in group.members}
     for partition, name in owners.items():
         held[name].append(partition)
     return held
+
+
+def _known(group: ClassicGroup, named: Mapping[str, Sequence[int]], topics: Topics) -> frozenset[Partition]:
+    """Return the partitions of a member, or let the conversion wait. A member may know a topic before its coordinator
+    does, which would then take the partitions for free ones. If the topic was deleted, the members soon rebalance.
+    """
+    for name, indexes in named.items():
+        if indexes and name not in topics.by_name:
+            reason = f"A member of group {group.name} reads a topic that the coordinator does not know yet: try again."
+            raise GroupRequestRefused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, reason)
+    return by_id(named, topics)
 
 
 def _stays_classic(group: ClassicGroup, why: str) -> GroupRequestRefused:

@@ -195,7 +195,9 @@ def test_a_refusal_does_not_tell_whether_a_topic_or_group_exists(cluster):
         for field, value in zip(request.__struct_fields__, astuple(request), strict=True):
             if value in ("orders", "billing", ["orders"], ["billing"]):
                 name, absent = (value, "absent") if isinstance(value, str) else (value[0], ["absent"])
-                real, invented = (cluster.send(one, wait_ms=5) for one in (request, replace(request, **{field: absent})))
+                real, invented = (
+                    cluster.send(one, wait_ms=5) for one in (request, replace(request, **{field: absent}))
+                )
                 assert [repr(replace(one, id=0)).replace(name, "absent") for one in real] == [
                     repr(replace(one, id=0)) for one in invented
                 ]
@@ -225,11 +227,16 @@ def test_a_waiting_read_gets_no_records_after_its_right_has_ended(cluster, chang
 
 def test_a_refused_batch_does_not_stop_the_others_and_the_refusal_is_an_event(cluster):
     cluster.allow("write", topic="orders")
-    data, other = Payload(encode_batch([Record(None, b"v")])), Partition(cluster.image.topic("__consumer_offsets").id, 0)
+    data, other = (
+        Payload(encode_batch([Record(None, b"v")])),
+        Partition(cluster.image.topic("__consumer_offsets").id, 0),
+    )
     answers = cluster.send(Produce(0, 1, 100, [ProduceBatch(other, -1, data), ProduceBatch(cluster.orders, -1, data)]))
     errors = {(batch.partition, batch.error) for answer in answers for batch in answer.batches}
     assert {(other, ErrorCode.TOPIC_AUTHORIZATION_FAILED), (cluster.orders, ErrorCode.NONE)} <= errors
-    assert cluster.refusals[-1].cause == "User:ann at 10.0.0.1 may not WRITE topic '__consumer_offsets': no ACL allows it"
+    assert (
+        cluster.refusals[-1].cause == "User:ann at 10.0.0.1 may not WRITE topic '__consumer_offsets': no ACL allows it"
+    )
 
 
 def test_the_records_of_a_user_are_scanned(cluster):

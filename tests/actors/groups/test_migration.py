@@ -226,6 +226,15 @@ def test_a_static_member_restarts_with_the_other_protocol_and_keeps_its_partitio
     assert run(again, q) == [3, 3] and picture(scene).kind == "classic"
 
 
+def test_a_conversion_waits_for_a_topic_that_a_member_reads_before_the_coordinator_knows_it(scene: Scene) -> None:
+    p, a = Old(scene, "p"), New(scene, "a")
+    scene.move(deleted=[ORDERS])
+    assert run(p) == [6]
+    assert a.beat().error is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    scene.move(ORDERS)
+    assert run(a, p) == [3, 3]
+
+
 def test_an_admin_removes_members_of_both_protocols(scene: Scene) -> None:
     p, a, b, c = Old(scene, "p"), New(scene, "a"), New(scene, "b", instance="i"), New(scene, "c")
     run(a, b, c, p)

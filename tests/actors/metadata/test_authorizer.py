@@ -14,7 +14,10 @@ from barnabas.client import acls_for
 
 TOPIC, GROUP = ResourceType.TOPIC, ResourceType.GROUP
 NAMES = ["a", "ab", "abc", "b", "ba", "*", "*a"]
-ASKED = [Operation[name] for name in "READ WRITE CREATE DELETE ALTER DESCRIBE DESCRIBE_CONFIGS ALTER_CONFIGS".split()]
+ASKED = [
+    Operation[name]
+    for name in ["READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"]
+]
 CLIENTS = [Identity(f"User:{user}", host) for user in ("ann", "bob", "root") for host in ("10.0.0.1", "10.0.0.2")]
 ANN = CLIENTS[0]
 
@@ -42,7 +45,9 @@ def obviously_allowed(acls, policy, client, operation, kind, name):
     ]
     if not of_resource:
         return policy.allow_everyone
-    own = [acl for acl in of_resource if acl.principal in (client.principal, "User:*") and acl.host in (client.host, "*")]
+    own = [
+        acl for acl in of_resource if acl.principal in (client.principal, "User:*") and acl.host in (client.host, "*")
+    ]
     if any(acl.permission == Permission.DENY and acl.operation.name in ("ALL", operation.name) for acl in own):
         return False
     enough = {"ALL", operation.name}
