@@ -40,7 +40,7 @@ from .commands import (
     Why,
 )
 from .consumer_callbacks import Chunk, ConsumerCallbacks, ConsumerDescription, ConsumerSettings, OffsetReset
-from .leadership_cache import LeadershipCache, backoff_ms
+from .leadership_cache import LeadershipCache, backoff_ms, denied_topics
 from .offset_lookup import LookupDue, OffsetLookup, OffsetLookupRequest, OffsetLookupResult
 from .offset_queries import OffsetQueries
 
@@ -108,6 +108,7 @@ class ConsumerActor(Actor):
         self.leadership = LeadershipCache(bootstrap)
         self._callbacks = callbacks
         self._lookup = OffsetLookup(self.leadership, self.settings.request_timeout_ms)
+        self._awaited_topics: set[str] = set()  # their `TopicDue` is set
         self._lookups = OffsetQueries(self._lookup, callbacks, self.settings.topic_timeout_ms)
         # The partition that got records last is at the end, for fairness.
         self._readers: dict[tuple[str, int], _Reader] = {}
@@ -133,6 +134,8 @@ class ConsumerActor(Actor):
                 self._buffered -= size
             case Leadership() | LeadershipUpdate():
                 self._on_leaders_changed(self.leadership.on_message(message, ctx), ctx)
+                for topic in denied_topics(message, self._awaited_topics):
+                    ctx.set_timer(TopicDue(topic), 0)
             case OffsetsFound():
                 self._on_answers(self._lookup.on_found(message, ctx), ctx)
             case Assign(assignments):
@@ -179,6 +182,7 @@ class ConsumerActor(Actor):
                 if lost:
                     self.leadership.refresh(ctx)
             case TopicDue(topic):
+                self._awaited_topics.discard(topic)
                 if topic not in self.leadership.topics:
                     self._on_unknown_topic(topic)
             case ConsumerWakeUp() | LookupDue():
@@ -219,6 +223,7 @@ class ConsumerActor(Actor):
         if topic in self.leadership.topics:
             self._update_assignment(ctx)
         else:
+            self._awaited_topics.add(topic)
             ctx.set_timer(TopicDue(topic), self.settings.topic_timeout_ms)
 
     def _find_start_offset(self, reader: _Reader, ctx: Context) -> None:

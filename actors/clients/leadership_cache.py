@@ -84,6 +84,11 @@ def may_appear(topic: str) -> bool:
     return re.fullmatch(r"[A-Za-z0-9._-]{1,249}", topic) is not None
 
 
+def denied_topics(message: Leadership | LeadershipUpdate, awaited: Collection[str]) -> list[str]:
+    """Return those of the awaited topics that the user may not see, by this message. To wait for them is useless."""
+    return [topic for topic in message.denied if topic in awaited] if isinstance(message, Leadership) else []
+
+
 class LeadershipCache:
     """The leaders of all partitions of the topics that the owner uses (with `everything`: of all topics)."""
 
@@ -144,7 +149,7 @@ class LeadershipCache:
         """Whether a broker with a lease has lately answered about this topic. If the topic is still unknown then, it
         does not exist.
         """
-        return topic in self._answered_topics or topic in self.topics
+        return topic in self._answered_topics or topic in self.topics or topic in self._denied
 
     @property
     def last_request(self) -> int:

@@ -12,6 +12,7 @@ to the network.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from ...storage.limits import MAX_BATCH
@@ -23,7 +24,7 @@ from ..messages.produce import GiveProducerId, Produce, ProduceBatch, Produced, 
 from .accumulator import BATCH_OVERHEAD, Batch
 from .commands import Close, Failure, Flush, RecordSource, SendFrom, SendRecords, SendRows, Why
 from .in_flight_requests import IncompleteBatches, InFlightRequest, InFlightRequests, RecordsAwaitingTopic
-from .leadership_cache import LeadershipCache, backoff_ms, may_appear
+from .leadership_cache import LeadershipCache, backoff_ms, denied_topics, may_appear
 from .partition_queue import BatchAcked, Outcome, PartitionQueue, ProducerIdAndEpoch
 from .partition_queues import PartitionQueues, RoutedRecords
 from .producer_callbacks import MAX_REQUEST, ProducerCallbacks, ProducerDescription, ProducerSettings
@@ -134,6 +135,8 @@ class ProducerActor(Actor):
                 self._on_send(SendRows(topic, rows_of(records, tokens), partition), ctx)
             case Leadership() | LeadershipUpdate():
                 self._on_leaders_changed(self.leadership.on_message(message, ctx), ctx)
+                for topic in denied_topics(message, self._unresolved):
+                    self._give_up_topic(topic, until=math.inf)
             case ProducerIdGiven():
                 self._on_identity(message, ctx)
             case PeerGone(node=node):
@@ -571,15 +574,19 @@ class ProducerActor(Actor):
         for partition_queue in self._scheduler.overdue(ctx.now):
             self._report(partition_queue.expire(ctx.now))
         for topic in [*self._unresolved]:
-            waiting = self._unresolved[topic]
-            while waiting and waiting[0].deadline <= ctx.now:
-                late = waiting.pop(0)
-                self._buffered -= late.size
-                self._callbacks.failed(late.command.rows.tokens, self._unknown_topic_failure(topic))
-                self._mark_complete(late.serial)
-            if not waiting:
-                del self._unresolved[topic]
-                self.leadership.unwant(topic)
+            self._give_up_topic(topic, until=ctx.now)
+
+    def _give_up_topic(self, topic: str, until: float) -> None:
+        """Fail the records that wait for this unknown topic, up to this deadline."""
+        waiting = self._unresolved[topic]
+        while waiting and waiting[0].deadline <= until:
+            late = waiting.pop(0)
+            self._buffered -= late.size
+            self._callbacks.failed(late.command.rows.tokens, self._unknown_topic_failure(topic))
+            self._mark_complete(late.serial)
+        if not waiting:
+            del self._unresolved[topic]
+            self.leadership.unwant(topic)
 
     def _unknown_topic_failure(self, topic: str) -> Failure:
         if may_appear(topic) and not self.leadership.answered_about(topic):

@@ -227,7 +227,7 @@ def _heartbeat(request: GroupHeartbeat, rights: Rights) -> Verdict:
     except NotAllowed as refusal:
         answer = GroupHeartbeatDone(request.id, refusal.error, refusal.reason, request.member)
         return Verdict(answer=replace(answer, sequence=request.sequence))
-    return Verdict(request)
+    return Verdict(replace(request, identity=rights.identity))
 
 
 RULES: dict[type[Message], Rule] = {

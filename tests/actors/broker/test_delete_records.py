@@ -240,7 +240,7 @@ def test_what_cannot_be_deleted_is_refused_in_words() -> None:
     for offset, topic, partition, why, sentence in (
         (11, "orders", 0, Why.REFUSED, "orders-0 has committed records up to 10, so they cannot be deleted up to 11"),
         (1, "orders", 3, Why.UNKNOWN_TOPIC, "orders has 1 partitions, there is no partition 3"),
-        (1, "nothing", 0, Why.UNKNOWN_TOPIC, "there is no topic nothing: check its name"),
+        (1, "nothing", 0, Why.UNKNOWN_TOPIC, "there is no topic nothing: create it first, or check its name"),
     ):
         cluster.failures.clear()
         cluster.ask(offset, topic, partition)
@@ -295,7 +295,7 @@ def test_the_command_says_where_partitions_begin(cluster: Cluster, capsys: pytes
         (["letters", "0:99"], 1, "letters-0 has committed records up to 10, so they cannot be deleted up to 99."),
         (["states", "0:end"], 1, "states-0 is compacted: it keeps the last record of every key, so its records cannot"
                                  " be deleted."),
-        (["nobody", "0:1"], 1, "there is no topic nobody: check its name."),
+        (["nobody", "0:1"], 1, "there is no topic nobody: create it first, or check its name."),
     ],
 )  # fmt: skip
 def test_the_command_refuses_in_one_sentence(
