@@ -8,6 +8,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ...client.user_text import expand_home
+from ...transport.pem import is_pem_text
 from .addresses import parse_address
 from .settings import ClusterConfig, Listener, NodeConfig, SecurityProtocol
 
@@ -76,11 +77,6 @@ def complete_table(table: object, host: str) -> None:
         value = fspath(table[key]) if isinstance(table.get(key), PathLike) else table.get(key)
         if isinstance(value, str) and value and not is_pem_text(value):
             table[key] = str(Path(expand_home(value)).absolute())
-
-
-def is_pem_text(value: str) -> bool:
-    """Whether a certificate or key is given as text, and not as the path of a file."""
-    return "-----BEGIN " in value
 
 
 def open_port_warning(config: ClusterConfig) -> str | None:

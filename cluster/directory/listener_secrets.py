@@ -8,7 +8,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ...storage.disk.full_sync import full_sync
-from ..config.listeners import is_pem_text
+from ...transport.pem import is_pem_text
 from ..config.settings import ClusterConfig, Listener
 from .secret_files import SecretFiles
 

@@ -6,6 +6,7 @@ and `time` if tests may control its clock.
 
 import os
 from collections.abc import Callable, Iterable
+from functools import partial
 from random import Random
 from typing import NamedTuple
 
@@ -27,7 +28,8 @@ from ...transport.kafka.listener_group import ListenerGroup
 from ...transport.kafka.metadata_view import MetadataView
 from ...transport.kafka.socket_listener import SocketListener
 from ..config.broker_configs import default_topic_configs, static_configs
-from ..config.settings import ClusterConfig, NodeConfig
+from ..config.listeners import open_port_warning
+from ..config.settings import ClusterConfig, Listener, NodeConfig
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import is_copy
 from ..directory.process_status import boot_id
@@ -120,11 +122,13 @@ def kafka_listener(
         **{field: getattr(settings, field) for field in settings.__struct_fields__ if field in known},
     )
     directory = str(formatted.config.data_of(node))
-    most = min(limits.max_connections, descriptors // len(formatted.listeners_of(node)))
+    most = min(limits.max_connections, descriptors)
     if most < limits.max_connections:
-        log(f"at most {most} Kafka clients at each listener, since file descriptors are few: see `ulimit -n`")
+        log(f"at most {most} Kafka clients, since file descriptors are few: see `ulimit -n`")
+    if warning := open_port_warning(formatted.config):
+        log(warning)
     listeners = [
-        SocketListener(
+        _listener_class(formatted.config, each, log)(
             each.address,
             MetadataView(broker, node_id, formatted.cluster_id, each.name, directory),
             limits,
@@ -147,6 +151,17 @@ def kafka_listener(
             rules = FaultRules(shared / RULES)
             listener.dispatcher.interceptor = Interceptor(node_id, listener.state.view, rules, requests)
     return listeners[0] if len(listeners) == 1 else ListenerGroup(listeners)
+
+
+def _listener_class(
+    config: ClusterConfig, listener: Listener, log: Callable[[str], None]
+) -> Callable[..., SocketListener]:
+    if listener.protocol == "PLAINTEXT":
+        return SocketListener
+    from ...transport.kafka.login.listener import LoginListener
+    from .login_settings import login_settings
+
+    return partial(LoginListener, login_settings(config, listener, log))
 
 
 def raft_config(formatted: FormattedCluster, node: NodeConfig) -> RaftConfig:

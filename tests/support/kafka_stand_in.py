@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from random import Random
 
 from barnabas.actors.broker.refused_batches import OvertakingGuard
@@ -20,6 +21,8 @@ from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, P
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log, LogSettings
 from barnabas.transport.kafka.limits import MIB, Limits
+from barnabas.transport.kafka.login.listener import LoginListener
+from barnabas.transport.kafka.login.settings import LoginSettings
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import MetadataView, uuid_of
 from barnabas.transport.kafka.socket_listener import SocketListener
@@ -130,11 +133,17 @@ def soon(true: Callable[[], bool], seconds: float = 15.0) -> bool:
 
 @contextmanager
 def opened(
-    broker: StandIn | None = None, ends: Ending = Ending.CLOSED, host: str = "127.0.0.1", **limits: int
+    broker: StandIn | None = None,
+    ends: Ending = Ending.CLOSED,
+    host: str = "127.0.0.1",
+    login: LoginSettings | None = None,
+    **limits: int,
 ) -> Iterator[Opened]:
     broker = broker or StandIn()
     log: list[str] = []
-    listener = SocketListener(f"{host}:0", MetadataView(broker, 1, "cluster", LISTENER), Limits(**limits), log.append)
+    view = MetadataView(broker, 1, "cluster", LISTENER)
+    make = SocketListener if login is None else partial(LoginListener, login)
+    listener = make(f"{host}:0", view, Limits(**limits), log.append)
     with start(broker, listener=listener, ends=ends, log=log.append) as running:
         place = Opened(listener, running, log)
         place.turn()  # it opens the port

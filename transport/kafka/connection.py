@@ -38,10 +38,12 @@ from .codec import HEADER_LEAST
 from .event_loop import Transport
 from .limits import LARGE, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD
 from .listener_state import ListenerState
+from .memory_budget import MemoryBudget
 from .request_context import RequestContext
 from .wire import Records
 
 PRODUCE = b"\0\0"  # the API key of a produce request: the first two bytes of its frame
+TLS_HELLO = b"\x16\x03"  # the first bytes of a client with TLS
 
 LONG_POLLS = frozenset(api.key for api in APIS.values() if api.name in ("Fetch", "JoinGroup", "SyncGroup"))
 """Requests that wait for other clients. They are given up when their connection ends."""
@@ -70,7 +72,9 @@ class Connection:
         "_continue_scheduled",
         "_filled",
         "_frame",
+        "_least",
         "_length",
+        "_most",
         "_paused",
         "_redirection",
         "_start",
@@ -101,6 +105,7 @@ class Connection:
         self._state, self._budget, self._table = state, state.budget, table
         self.active = state.now  # the last time at which bytes moved
         # Receiving.
+        self._least, self._most = HEADER_LEAST, state.limits.socket_request_max_bytes  # the lengths of a frame
         self._start = b""  # the first bytes of a frame, while it has no buffer
         self._frame: bytearray | None = None  # a large frame of which some bytes are missing
         self._length = 0  # the length of that frame according to its first bytes
@@ -138,6 +143,8 @@ class Connection:
         self.replies, self.unsent = [], 0
         self._block(0)
         self._table.lost(self)
+        if self.session.login is not None:
+            self.session.login.lost()
         if self.exchanges and self.exchanges[0].header.api.key in LONG_POLLS:
             self.exchanges.popleft().give_up()
         self.more()
@@ -193,7 +200,7 @@ class Connection:
         position, end = 0, len(data)
         while end - position >= 4:
             length = int.from_bytes(view[position : position + 4], signed=True)
-            if not HEADER_LEAST <= length <= self._state.limits.socket_request_max_bytes:
+            if not self._least <= length <= self._most:
                 self._not_a_request(data, length)
                 return
             if end - position - 4 < length:
@@ -212,7 +219,15 @@ class Connection:
         if self._state.native_port and self in self._table.silent and is_zeromq_greeting(data):
             self._redirection = Redirection(self._state.native_port)
             self.transport.write(self._redirection.answer(len(data)))
-        else:
+        elif self in self._table.silent and data.startswith(TLS_HELLO):
+            login = self.session.login
+            expected = "PLAINTEXT" if login is None else "SASL_PLAINTEXT"
+            cause = f"the client uses TLS, expected security.protocol={expected}"
+            self._state.access_refusals.report(
+                "handshake", "", self.session.host, f"{self._state.view.listener}: {cause}"
+            )
+            self._table.cut(self, "malformed", cause)
+        elif self.session.login is None or not self.session.login.refuses_frame(length):
             most = self._state.limits.socket_request_max_bytes
             self._table.cut(self, "malformed", f"a frame of {length} bytes; socket.request.max.bytes is {most}")
 
@@ -389,6 +404,20 @@ class Connection:
             self._table.cut(self, "unreadable", str(error))
 
     # --- Flow control ---
+
+    def limit(self, budget: MemoryBudget, least: int, most: int) -> None:
+        """Count this connection in another budget, and accept frames of other lengths: before and after a login."""
+        self._least, self._most = least, most
+        before, self._budget = self._budget, budget
+        held = self.queued + len(self._frame or b"")
+        before.buffered -= held
+        before.unread_bytes -= self.blocked
+        budget.buffered += held
+        budget.unread_bytes += self.blocked
+        if self in before.starved:
+            del before.starved[self]
+            budget.starved[self] = None
+        before.resume_starved()
 
     def _block(self, size: int) -> None:
         self._budget.unread_bytes += size - self.blocked

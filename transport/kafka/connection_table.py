@@ -31,6 +31,10 @@ class ConnectionTable:
         self._open: set[Connection] = set()
         self._log_lines_left = LINES
 
+    def share_limit(self, other: ConnectionTable) -> None:
+        """Count the connections of both tables together. Call this before the first `accept`."""
+        self._open, self.silent = other._open, other.silent
+
     def accept(self, transport: Transport, session: ClientSession) -> Connection:
         """Return the connection of a new client. It is closed at once if there are too many."""
         connection = Connection(transport, session, self._state, self)

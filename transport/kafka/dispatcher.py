@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ...actors.kernel import Incarnation, Message, Millis
 from ...actors.messages.envelope import VERSION, Envelope
-from .api_keys import API_VERSIONS
+from .api_keys import API_VERSIONS, APIS
 from .apis.versions import unsupported_version
-from .codec import UnknownApi, read_header, read_request
+from .codec import Header, UnknownApi, read_header, read_request
 from .connection import LONG_POLLS, Connection
 from .connection_table import ConnectionTable
 from .event_loop import Cancellable, NodeInputs
@@ -116,6 +116,11 @@ class Dispatcher:
         """Begin the next request of a connection. Returns its name."""
         frame = connection.next_frame()
         try:
+            if (login := connection.session.login) is not None:
+                if not login.admits(frame):
+                    return "a request without a login"
+                if login.bare:
+                    return self._begin_token(connection, frame)
             if not self._admit(connection, frame):
                 return "a request that is not handled"
             self._number += 1
@@ -140,6 +145,18 @@ class Dispatcher:
         connection.exchanges.append(context)
         self._resume(connection, context, None)
         return header.api.name
+
+    def _begin_token(self, connection: Connection, frame: memoryview) -> str:
+        """Begin a token of SASL that has no header. It never reaches the request log."""
+        from .apis.sasl import bare_token
+        from .messages.sasl_authenticate import KEY
+
+        self._number += 1
+        context = RequestContext(self, connection.session, self._number, Header(APIS[KEY], 0, 0, None))
+        context.coroutine = bare_token(bytes(frame), context)
+        connection.exchanges.append(context)
+        self._resume(connection, context, None)
+        return context.header.api.name
 
     def _admit(self, connection: Connection, frame: memoryview) -> bool:
         """Decide whether a request is handled. Every request passes here, before it takes the short or the general

@@ -122,6 +122,7 @@ class ListenerCounters(msgspec.Struct):
     bytes_in: int = 0
     bytes_out: int = 0
     refused: int = 0  # connections above `max_connections`
+    unauthenticated: int = 0  # connections closed because of their TLS handshake or login
     malformed: int = 0  # connections closed because a frame was not a valid Kafka request
     unknown: int = 0  # connections closed because the API or its version is not supported
     over_budget: int = 0  # connections closed because too many bytes of requests were in memory

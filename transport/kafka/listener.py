@@ -6,6 +6,7 @@
 The listener does no I/O. Its surroundings give it a clock, timers and the transports of clients (`event_loop.py`):
 `socket_listener.py` in a process, and `simulation/world/listeners.py` in the simulator. Its parts are the connections
 (`connection_table.py`), their memory (`memory_budget.py`), and the `dispatcher.py`, which runs their requests.
+`login/` adds TLS and SASL.
 
 The listener makes no decisions. The handler of an API (`apis/`) sends messages to actors of the same node. Each
 connection has a route (`@kafka-7`), and each request is an actor on this route. So an actor sends its answer to
@@ -36,7 +37,7 @@ from .metadata_view import MetadataView
 class KafkaListener:
     """The listener for Kafka clients. Call `start` first, and `accept` only while it is `serving`.
 
-    `max_connections` is the node's share of descriptors for this listener, if that is less than the setting.
+    `max_connections` is the node's share of descriptors for Kafka clients, if that is less than the setting.
     """
 
     routes = "@kafka-"  # cannot be the route of a ZeroMQ peer, because those are hexadecimal

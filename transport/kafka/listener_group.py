@@ -1,7 +1,7 @@
 """Several Kafka listeners of one broker, which the node loop uses like one.
 
 Each listener tells its clients its own advertised address. So clients inside and outside of a container network can
-reach the same broker.
+reach the same broker. The listeners share the limits for connections and memory.
 """
 
 import asyncio
@@ -24,6 +24,8 @@ class ListenerGroup:
         self._turns = deque(listeners)
         for number, listener in enumerate(listeners):
             listener.routes = f"{self.routes}{number}-"
+            listener.state.budget = listeners[0].state.budget
+            listener.connections.share_limit(listeners[0].connections)
 
     async def bind(self, loop: asyncio.AbstractEventLoop, ready: Callable[[], None]) -> None:
         for listener in self._listeners:

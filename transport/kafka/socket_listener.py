@@ -16,6 +16,7 @@ from typing import cast
 from ..endpoints import reserve_port
 from ..errors import PortTaken, TransportError
 from .connection import Connection
+from .event_loop import Transport
 from .limits import WRITE_AHEAD, Limits
 from .listener import KafkaListener
 from .metadata_view import MetadataView
@@ -62,9 +63,10 @@ class SocketListener(KafkaListener):
         except OSError as error:
             raise self._explained(error) from None
         self.address = f"{host}:{self._socket.getsockname()[1]}"
-        self._server = await loop.create_server(
-            lambda: _SocketProtocol(self, self._clients), sock=self._socket, backlog=AT_ONCE, start_serving=False
-        )
+        self._server = await loop.create_server(self._protocol, sock=self._socket, backlog=AT_ONCE, start_serving=False)
+
+    def _protocol(self) -> SocketProtocol:
+        return SocketProtocol(self, self._clients)
 
     async def drain(self, seconds: float) -> None:
         """Stop accepting clients, and wait a moment until the last responses have left. Used in a graceful shutdown."""
@@ -105,7 +107,7 @@ class SocketListener(KafkaListener):
         return PortTaken(sentence, self.address) if error.errno == errno.EADDRINUSE else TransportError(sentence)
 
 
-class _SocketProtocol(asyncio.BufferedProtocol):
+class SocketProtocol(asyncio.BufferedProtocol):
     """Passes the callbacks of one socket to its connection. An exception ends this connection, and not the node.
 
     At the end of the client's bytes asyncio closes the transport: as in Kafka, a client that closes its side gets no
@@ -135,7 +137,10 @@ class _SocketProtocol(asyncio.BufferedProtocol):
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             host, port, *_ = stream.get_extra_info("peername") or (host, port)
         self._clients.add(self._ended)
-        self._connection = self._listener.accept(stream, host.removeprefix(_IPV4_IN_IPV6), port)
+        self._connection = self._listener.accept(self._transport(stream), host.removeprefix(_IPV4_IN_IPV6), port)
+
+    def _transport(self, socket: asyncio.Transport) -> Transport:
+        return socket
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._clients.discard(self._ended)

@@ -14,7 +14,7 @@ from barnabas.transport.kafka.connection import Connection
 from barnabas.transport.kafka.limits import WRITE_AHEAD
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import uuid_of
-from barnabas.transport.kafka.socket_listener import _SocketProtocol
+from barnabas.transport.kafka.socket_listener import SocketProtocol
 from support.kafka_client import KafkaClient
 from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened, soon
 
@@ -46,14 +46,14 @@ def small_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the socket buffers small. The loop asks for more data only when it has sent everything, so the next write
     goes to the socket at once and may fail at once.
     """
-    made = _SocketProtocol.connection_made
+    made = SocketProtocol.connection_made
 
-    def connection_made(connection: _SocketProtocol, transport: asyncio.Transport) -> None:
+    def connection_made(connection: SocketProtocol, transport: asyncio.Transport) -> None:
         made(connection, transport)
         transport.set_write_buffer_limits(high=WRITE_AHEAD, low=0)
         transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 64 << 10)
 
-    monkeypatch.setattr(_SocketProtocol, "connection_made", connection_made)
+    monkeypatch.setattr(SocketProtocol, "connection_made", connection_made)
 
 
 def test_clients_that_vanish_while_they_are_answered_end_only_their_connections(loop: str, broker: StandIn) -> None:

@@ -1,0 +1,207 @@
+"""Logs in at a Kafka listener: with our own codec, and with the three client libraries."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import hmac
+import ssl
+import time
+import uuid
+from base64 import b64decode, b64encode
+from typing import NamedTuple
+
+from barnabas.transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
+from barnabas.transport.kafka.messages.sasl_handshake import SaslHandshakeRequest
+from support.certificates import Issued, client_context
+from support.kafka_client import KafkaClient
+
+# --- Our own codec
+
+
+def over_tls(client: KafkaClient, context: ssl.SSLContext) -> KafkaClient:
+    client.socket = context.wrap_socket(client.socket, server_hostname="localhost")
+    return client
+
+
+def scram_final(
+    mechanism: str, bare: str, challenge: bytes, password: str, nonce_prefix: str = ""
+) -> tuple[bytes, bytes]:
+    """Return the client's final message, and the answer that it expects."""
+    digest = mechanism.removeprefix("SCRAM-").replace("-", "").lower()
+    given = dict(part.split("=", 1) for part in challenge.decode().split(","))
+    salted = hashlib.pbkdf2_hmac(digest, password.encode(), b64decode(given["s"]), int(given["i"]))
+    key, signed = hmac.digest(salted, b"Client Key", digest), f"c=biws,r={nonce_prefix}{given['r']}"
+    message = f"{bare},{challenge.decode()},{signed}".encode()
+    signature = hmac.digest(hashlib.new(digest, key).digest(), message, digest)
+    proof = b64encode(bytes(one ^ other for one, other in zip(key, signature, strict=True)))
+    answer = b64encode(hmac.digest(hmac.digest(salted, b"Server Key", digest), message, digest))
+    return signed.encode() + b",p=" + proof, b"v=" + answer
+
+
+def log_in(client: KafkaClient, mechanism: str, user: str, secret: str, version: int = 1) -> SaslAuthenticateResponse:
+    """Return the last response. `secret` is a password or a token, and `version` is that of SaslHandshake."""
+
+    def exchange(token: bytes) -> SaslAuthenticateResponse:
+        if version:
+            return client.ask(SaslAuthenticateRequest(token))
+        client.send(len(token).to_bytes(4) + token)
+        return SaslAuthenticateResponse(auth_bytes=client.frame())
+
+    assert client.ask(SaslHandshakeRequest(mechanism), version).error_code == 0
+    if mechanism == "PLAIN":
+        return exchange(f"\0{user}\0{secret}".encode())
+    if mechanism == "OAUTHBEARER":
+        return exchange(f"n,,\x01auth=Bearer {secret}\x01\x01".encode())
+    bare = f"n={user.replace('=', '=3D').replace(',', '=2C')},r=abc"
+    final, expected = scram_final(mechanism, bare, exchange(f"n,,{bare}".encode()).auth_bytes, secret)
+    response = exchange(final)
+    assert response.error_code or response.auth_bytes == expected
+    return response
+
+
+# --- The libraries
+
+
+class Credentials(NamedTuple):
+    """Without a mechanism the protocol is SSL, and otherwise SASL_SSL."""
+
+    servers: str
+    ca: str
+    mechanism: str | None = None
+    user: str = ""
+    secret: str = ""  # a password or a token
+    certificate: Issued | None = None
+
+    @property
+    def protocol(self) -> str:
+        return "SASL_SSL" if self.mechanism else "SSL"
+
+
+class ConfluentKafka:
+    """Each library can write values to a topic, and read values as the member of a new group."""
+
+    def __init__(self, who: Credentials) -> None:
+        self.errors: list[str] = []
+        self.config = {"bootstrap.servers": who.servers, "security.protocol": who.protocol, "ssl.ca.location": who.ca}
+        self.config |= {"error_cb": lambda error: self.errors.append(error.str()), "log_level": 0}
+        if who.certificate:
+            self.config |= {"ssl.certificate.location": who.certificate[0], "ssl.key.location": who.certificate[1]}
+        if who.mechanism == "OAUTHBEARER":
+            self.config |= {"sasl.mechanism": who.mechanism, "oauth_cb": lambda _: (who.secret, time.time() + 3600)}
+        elif who.mechanism:
+            self.config |= {"sasl.mechanism": who.mechanism, "sasl.username": who.user, "sasl.password": who.secret}
+
+    def write(self, topic, values, between=lambda: None):
+        """`between` runs after each acknowledgement."""
+        from confluent_kafka import Producer
+
+        producer, results = Producer(self.config | {"enable.idempotence": True}), []
+        for count, value in enumerate(values):
+            producer.produce(topic, value, partition=0, on_delivery=lambda error, _: results.append(error))
+            while len(results) == count:
+                producer.poll(0.05)
+                if refused := [error for error in self.errors if "Authentication failed" in error or "alert" in error]:
+                    raise PermissionError(refused[0])
+            assert results[-1] is None
+            between()
+
+    def read(self, topic, count, group=None):
+        from confluent_kafka import Consumer
+
+        options = {"group.id": group or uuid.uuid4().hex, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 20}
+        consumer, values = Consumer(self.config | options), []
+        try:
+            consumer.subscribe([topic])
+            while len(values) < count:
+                values += [
+                    message.value() for message in consumer.consume(count - len(values), 0.05) if not message.error()
+                ]
+            consumer.commit(asynchronous=False)
+        finally:
+            consumer.close()
+        return values
+
+
+def _python_config(who: Credentials, provider: object) -> dict[str, object]:
+    config = {"bootstrap_servers": who.servers.split(","), "security_protocol": who.protocol}
+    config["ssl_context"] = client_context(who.ca, who.certificate)
+    if who.mechanism == "OAUTHBEARER":
+        return config | {"sasl_mechanism": who.mechanism, "sasl_oauth_token_provider": provider}
+    login = {"sasl_mechanism": who.mechanism, "sasl_plain_username": who.user, "sasl_plain_password": who.secret}
+    return config | login if who.mechanism else config
+
+
+class KafkaPython:
+    def __init__(self, who: Credentials) -> None:
+        from kafka.net.sasl.oauth import AbstractTokenProvider
+
+        class Provider(AbstractTokenProvider):
+            def token(self):
+                return who.secret
+
+        self.config = _python_config(who, Provider())
+
+    def write(self, topic, values, between=lambda: None):
+        from kafka import KafkaProducer
+
+        producer = KafkaProducer(acks="all", **self.config)
+        try:
+            for value in values:
+                producer.send(topic, value, partition=0).get(30)
+                between()
+        finally:
+            producer.close()
+
+    def read(self, topic, count, group=None):
+        from kafka import KafkaConsumer
+
+        options = {"group_id": group or uuid.uuid4().hex, "auto_offset_reset": "earliest", "fetch_max_wait_ms": 20}
+        consumer = KafkaConsumer(topic, **options, **self.config)
+        try:
+            values = [next(consumer).value for _ in range(count)]
+            consumer.commit()
+        finally:
+            consumer.close()
+        return values
+
+
+class AioKafka:
+    def __init__(self, who: Credentials) -> None:
+        from aiokafka.abc import AbstractTokenProvider
+
+        class Provider(AbstractTokenProvider):
+            async def token(self):
+                return who.secret
+
+        self.config = _python_config(who, Provider())
+
+    def write(self, topic, values, between=lambda: None):
+        from aiokafka import AIOKafkaProducer
+
+        async def run():
+            producer = AIOKafkaProducer(enable_idempotence=True, **self.config)
+            try:
+                await producer.start()
+                for value in values:
+                    await producer.send_and_wait(topic, value, partition=0)
+                    between()
+            finally:
+                await producer.stop()
+
+        asyncio.run(run())
+
+    def read(self, topic, count, group=None):
+        from aiokafka import AIOKafkaConsumer
+
+        async def run():
+            options = {"group_id": group or uuid.uuid4().hex, "auto_offset_reset": "earliest", "fetch_max_wait_ms": 20}
+            async with AIOKafkaConsumer(topic, **options, **self.config) as consumer:
+                values = [(await consumer.getone()).value for _ in range(count)]
+                await consumer.commit()
+            return values
+
+        return asyncio.run(run())
+
+
+LIBRARIES = {"confluent-kafka": ConfluentKafka, "aiokafka": AioKafka, "kafka-python": KafkaPython}

@@ -1,0 +1,131 @@
+"""Builds the TLS context of a server from a user's certificates, and again when their files change.
+
+contexts = server_contexts(TlsSettings("server.pem"), "the registry", log)
+contexts.current()                          # for each new connection
+"""
+
+from __future__ import annotations
+
+import shlex
+import ssl
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from .changing_files import Reloaded, UnusableFile, content_of
+from .pem import is_pem_text, normal_pem
+
+_JAVA_STORES = (b"\xfe\xed\xfe\xed", b"\xce\xce\xce\xce")  # the first bytes of JKS and JCEKS
+_VERIFY = {"none": ssl.CERT_NONE, "requested": ssl.CERT_OPTIONAL, "required": ssl.CERT_REQUIRED}
+
+
+def _no_password() -> str:
+    return ""
+
+
+class TlsSettings(msgspec.Struct, frozen=True):
+    """`certificate`, `key` and `ca` are paths of files in PEM or PKCS12, or text in PEM."""
+
+    certificate: str
+    key: str | None = None  # None: `certificate` has it
+    key_password: Callable[[], str] = _no_password  # called for each load; may raise UnusableFile
+    ca: str | None = None  # None: clients are not asked for certificates
+    ca_password: Callable[[], str] = _no_password
+    client_auth: str = "none"
+    versions: tuple[str, ...] = ("TLSv1.2", "TLSv1.3")
+    password_files: tuple[str, ...] = ()  # a change of them loads everything again
+
+    def __repr__(self) -> str:
+        return "TlsSettings(...)"  # a text may be a private key
+
+
+def server_contexts(settings: TlsSettings, server: str, log: Callable[[str], None]) -> Reloaded[ssl.SSLContext]:
+    """Return the contexts of the server with this description. Raises UnusableFile."""
+    paths = [each for each in (settings.certificate, settings.key, settings.ca) if each and not is_pem_text(each)]
+    return Reloaded(f"certificates of {server}", [*paths, *settings.password_files], lambda: _context(settings), log)
+
+
+def _context(settings: TlsSettings) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2 if "TLSv1.2" in settings.versions else ssl.TLSVersion.TLSv1_3
+    if "TLSv1.3" not in settings.versions:
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+    # A resumed session would skip the check of the client's certificate, and a renegotiation the queue of handshakes.
+    context.options |= ssl.OP_NO_TICKET | ssl.OP_NO_RENEGOTIATION
+    context.num_tickets = 0
+    _load_own(context, settings)
+    if settings.ca is not None:
+        _load_authorities(context, settings.ca, settings.ca_password())
+        context.verify_mode = _VERIFY[settings.client_auth]
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as in Java, each certificate of the file is trusted
+    return context
+
+
+def _load_own(context: ssl.SSLContext, settings: TlsSettings) -> None:
+    password = settings.key_password()
+    sources = [settings.certificate, *([settings.key] if settings.key else [])]
+    texts = [_pem(source, password) for source in sources]
+    names = " with ".join(map(_named, sources))
+    if b"PRIVATE KEY-----" not in texts[-1]:
+        raise UnusableFile(f"{_named(sources[-1])} has no private key")
+    if b"CERTIFICATE-----" not in texts[0]:
+        raise UnusableFile(f"{_named(sources[0])} has no certificate")
+    in_files = not any(map(is_pem_text, sources)) and texts == [*map(content_of, sources)]
+    try:
+        if in_files:  # the password is never None, because then OpenSSL would ask at the terminal
+            context.load_cert_chain(sources[0], sources[-1], password)
+        else:
+            with tempfile.TemporaryDirectory(prefix="barnabas-") as private:  # `ssl` reads keys only from files
+                for name, text in (("certificate", texts[0]), ("key", texts[-1])):
+                    Path(private, name).write_bytes(text)
+                context.load_cert_chain(Path(private, "certificate"), Path(private, "key"), password)
+    except (OSError, ValueError) as error:
+        reason = getattr(error, "reason", None)
+        if reason in ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
+            raise UnusableFile(f"{names} cannot be used: the key belongs to another certificate") from None
+        if b"ENCRYPTED" in texts[-1]:
+            raise UnusableFile(f"{names} cannot be used: the password of the key is wrong or missing") from None
+        raise UnusableFile(f"{names} cannot be used: {error}") from None
+
+
+def _load_authorities(context: ssl.SSLContext, source: str, password: str) -> None:
+    try:
+        context.load_verify_locations(cadata=_pem(source, password).decode("ascii", "ignore"))
+    except (ssl.SSLError, ValueError):
+        raise UnusableFile(f"{_named(source)} has no valid certificate of an authority") from None
+
+
+def _named(source: str) -> str:
+    return "the text in PEM" if is_pem_text(source) else source
+
+
+def _pem(source: str, password: str) -> bytes:
+    """Return the certificates and the key of a source in PEM."""
+    if is_pem_text(source):
+        return normal_pem(source).encode()
+    data = content_of(source)
+    if data.startswith(_JAVA_STORES):
+        old, new = shlex.quote(source), shlex.quote(str(Path(source).with_suffix(".p12")))
+        command = f"keytool -importkeystore -srckeystore {old} -destkeystore {new} -deststoretype PKCS12"
+        raise UnusableFile(f"{source} is a JKS store, expected PEM or PKCS12; convert it with `{command}`")
+    if b"-----BEGIN " in data:
+        return data
+    if not data.startswith(b"\x30"):  # a sequence in ASN.1
+        raise UnusableFile(f"{source} is neither PEM in ASCII nor PKCS12")
+    return _from_pkcs12(source, data, password)
+
+
+def _from_pkcs12(path: str, data: bytes, password: str) -> bytes:
+    try:
+        from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
+    except ImportError:
+        raise UnusableFile(f"{path} is not PEM, and PKCS12 needs `pip install 'barnabas[secure]'`") from None
+    try:
+        store = pkcs12.load_pkcs12(data, password.encode() or None)
+    except ValueError:
+        raise UnusableFile(f"{path} is not PKCS12, or its password is wrong or missing") from None
+    key = b"" if store.key is None else store.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    chain = (each.certificate.public_bytes(Encoding.PEM) for each in (store.cert, *store.additional_certs) if each)
+    return key + b"".join(chain)
