@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # they load ZeroMQ
     from ..transport.zmq_sockets.handshakes import Refusal
 
 ACCESS_VARIABLE = "BARNABAS_ACCESS"
-MAX_FILE_BYTES = 1 << 20
+MAX_FILE_BYTES = 1 << 20  # a real file has about 1 KiB
 _KEYS = ("cluster_key", "public_key", "secret_key")
 _EXPORT = "`barnabas access export NAME`"
 
@@ -42,6 +42,8 @@ class Access:
     def read(cls, path: str | PathLike[str]) -> Access:
         """Read an access file. Raises ValueError, whose message never quotes the file."""
         name = expand_home(os.fspath(path))
+        if "secret_key" in name and not os.path.exists(name):
+            raise WrongValue("expected the path of an access file, not its content")
         try:
             if os.path.getsize(name) > MAX_FILE_BYTES:
                 raise WrongValue(f"it has more than {MAX_FILE_BYTES} bytes")
@@ -121,6 +123,7 @@ def refusal_sentence(access: Access, endpoint: str, refusal: Refusal) -> str:
         f"--access or {ACCESS_VARIABLE}",
         Refusal.NOT_SECURE: f". Correct the address, or use this client without {source}",
         Refusal.OTHER_CLUSTER: f". Correct the address, or replace {source} with {_EXPORT}",
+        Refusal.NO_NODE: ". Correct the address",
         Refusal.UNKNOWN_KEY: f": the key or its user was deleted. Replace {source} with {_EXPORT}",
     }
     return f"the node at {endpoint.removeprefix('tcp://')} {refusal.value}{advice.get(refusal, '')}"

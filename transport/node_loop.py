@@ -565,8 +565,8 @@ class NodeLoop:
         self._log(f"refused {place}: {error}. These releases speak different protocols.")
 
     def _log_refusal(self, endpoint: str, refusal: Refusal | None) -> None:
-        if refusal is None or (refusal is Refusal.OTHER_CLUSTER and endpoint in self._dial):
-            return  # a proxy also ends handshakes while its node is down
+        if refusal is None or refusal is Refusal.NO_NODE:
+            return  # a proxy also closes connections while its node is down
         if (endpoint, refusal.name) not in self._refused and len(self._refused) < MOST_REFUSALS:
             self._refused.add((endpoint, refusal.name))
             self._log(f"the node at {endpoint} {refusal.value}. All nodes need the same `secure` and the same secrets.")

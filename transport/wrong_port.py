@@ -11,7 +11,8 @@ from collections.abc import Sequence
 
 from ..storage.disk.interface import Buffer
 
-_GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(52, b"\0")
+GREETING_START = b"\xff" + bytes(8) + b"\x7f\x03\x00"  # the name of the security mechanism follows
+_GREETING = GREETING_START + b"NULL".ljust(52, b"\0")
 _READY = b"\x05READY\x0bSocket-Type\0\0\0\x06ROUTER"
 _MARK = b"\xc1native port"  # msgpack never uses the byte 0xC1, so no envelope starts like this
 

@@ -225,7 +225,7 @@ class AdminActor(Actor):
                 if isinstance(message, Leadership):
                     self._send_unsent(ctx)
             case PeerGone(node=node):
-                self.leadership.refresh(ctx)
+                self.leadership.on_peer_gone(node, ctx)
                 self._retry_requests_to(node, ctx)
                 self._groups.on_peer_gone(node, ctx)
             case PeerBack(node=node):

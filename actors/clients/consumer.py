@@ -157,7 +157,7 @@ class ConsumerActor(Actor):
                 self._lookups.ask(message, ctx)
             case PeerGone(node=node):
                 self._on_node_lost(node)
-                self.leadership.refresh(ctx)
+                self.leadership.on_peer_gone(node, ctx)
             case PeerBack(node=node):
                 self._on_node_lost(node)
             case Reborn():

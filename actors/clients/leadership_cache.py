@@ -20,6 +20,9 @@ answer to any of these requests is enough, so slow brokers are not asked again a
 counts as a gap grow too. If another controller starts to send the broadcast and there is no gap, the client refreshes
 its digest after a longer random delay.
 
+The users of a secure cluster get no broadcast. When such a client sees a broker die, the first digest may be older than
+the election. So for a while it asks the other brokers again, until none of its partitions lacks a living leader.
+
 The owner calls `on_message` for `Leadership` and `LeadershipUpdate`; the result lists the partitions that have a new
 leader. It calls `on_timer` for every timer that it does not know itself. The network layer subscribes to the endpoints
 in `broadcasts`, which it reads after each turn of the event loop.
@@ -45,6 +48,8 @@ RETRY_MIN_MS = 20
 RETRY_MAX_MS = 500  # a longer pause would delay the end of a failover
 ABSENCE_VALID_MS = 5_000  # an older answer does not prove that a topic is still missing
 UNANSWERED_MAX_MS = 2_000  # so that a client soon finds a cluster that has returned
+FAILOVER_MS = 3_000  # how long a client without broadcasts asks for the successors of a dead broker ...
+FAILOVER_RETRY_MS = 100  # ... and its longest pause meanwhile
 
 
 class FetchDue(Timer, frozen=True):
@@ -121,6 +126,8 @@ class LeadershipCache:
         self._attempt = 0
         self._asking_since = 0  # the first of the requests for which one answer is enough
         self._silence_ms = SILENCE_MS  # how long to wait for an answer; doubles while none comes
+        self._dead = ""  # the endpoint of a broker whose successors this client asks for ...
+        self._dead_until = 0  # ... until this time
         self._address_index = 0
         self._next_id = 0
 
@@ -185,6 +192,17 @@ class LeadershipCache:
         """The cached metadata has proved outdated: ask soon, unless a request is already outstanding."""
         if self._request is None and not self._timer_set:
             self._refresh_in(ctx.random.randint(0, within_ms), ctx)
+
+    def on_peer_gone(self, endpoint: str, ctx: Context) -> None:
+        """A node has died: find the new leaders of its partitions."""
+        if self.answered and not self.broadcasts:
+            self._dead, self._dead_until = endpoint, ctx.now + FAILOVER_MS
+        self.refresh(ctx)
+
+    def _awaits_successor(self, ctx: Context) -> bool:
+        return ctx.now < self._dead_until and any(
+            self.brokers.get(leader.broker, self._dead) == self._dead for leader in self.leaders.values()
+        )
 
     def route(self, partition: Partition) -> Route | None:
         """Return the address of the leader; None if there is no leader or its endpoint is not known."""
@@ -252,7 +270,10 @@ class LeadershipCache:
         topics = None if self._all_topics else list(self._wanted)
         self._requested_topics[self._next_id] = topics or []
         self._request = FetchLeadership(self._next_id, topics)
-        ctx.send(self.any_broker(), self._request)
+        to = self.any_broker()
+        if ctx.now < self._dead_until and to == address(self._dead, "broker"):
+            to = self.any_broker()
+        ctx.send(to, self._request)
         # If this broker does not answer, the timer asks the next one. A late answer still counts.
         self._refresh_in(backoff_ms(self._attempt, ctx, most=UNANSWERED_MAX_MS), ctx)
         self._attempt += 1
@@ -287,7 +308,9 @@ class LeadershipCache:
         if self._request is None or not self._asking_since <= digest.id <= self._request.id:
             return moved
         self._request = None
-        if self.offset >= self._target and all(topic in self.topics for topic in self._wanted):
+        if self._awaits_successor(ctx):
+            self._refresh_in(backoff_ms(self._attempt, ctx, most=FAILOVER_RETRY_MS), ctx)
+        elif self.offset >= self._target and all(topic in self.topics for topic in self._wanted):
             self._timer_set = False
             self._attempt = 0
             ctx.cancel_timer(FetchDue())

@@ -169,7 +169,7 @@ class ObserverActor(Actor):
                     node.measure_asked = None
                     self._ask_for_events(node_of(sender), node, ctx)
             case PeerGone(node=endpoint):
-                self.leadership.refresh(ctx)
+                self.leadership.on_peer_gone(endpoint, ctx)
                 self._on_gone(endpoint, ctx)
             case Close():
                 self._callbacks.closed()

@@ -141,7 +141,7 @@ class ProducerActor(Actor):
                 self._on_identity(message, ctx)
             case PeerGone(node=node):
                 self._on_node_lost(node)
-                self.leadership.refresh(ctx)
+                self.leadership.on_peer_gone(node, ctx)
             case PeerBack(node=node):
                 self._on_node_lost(node)
             case Reborn():

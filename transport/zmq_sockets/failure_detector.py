@@ -5,11 +5,11 @@ disconnect. The same monitors report failed handshakes.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 
 import zmq
 
-from .handshakes import FAILED
+from .handshakes import FAILED, FINAL, Refusal
 from .peers import Peer
 from .socket_monitor import SocketEvent, SocketMonitor, is_gone
 
@@ -19,7 +19,10 @@ class FailureDetector:
 
     `disconnected` is called as soon as the connection to a peer drops. It returns a function, which is called if the
     peer turns out to be dead. `back` is called when the connection works again. Connections that this node closes
-    itself are not reported. `handshake` gets the result of each handshake, also of peers that are only monitored.
+    itself are not reported.
+
+    Two functions are also called for peers that are only monitored. `refused` gets each refusal of a handshake, and
+    None when the peer accepts one again. `abandoned` is called when ZeroMQ will not connect again by itself.
     """
 
     def __init__(
@@ -28,13 +31,15 @@ class FailureDetector:
         context: zmq.Context[zmq.Socket[bytes]],
         disconnected: Callable[[str], Callable[[], None]],
         back: Callable[[str], None],
-        handshake: Callable[[Peer, SocketEvent], None],
+        refused: Callable[[Peer, Refusal | None], None],
+        abandoned: Callable[[Peer], None],
     ) -> None:
         self._loop = loop
         self._context = context
         self._disconnected = disconnected
         self._reconnected = back
-        self._handshake = handshake
+        self._refused = refused
+        self._abandoned = abandoned
         self._probes: set[asyncio.Task[None]] = set()
 
     def watch(self, peer: Peer) -> None:
@@ -68,11 +73,13 @@ class FailureDetector:
         if peer.monitor is None:
             return
         for event in peer.monitor.read():
-            if event.event != zmq.EVENT_DISCONNECTED:
-                self._handshake(peer, event)
             if event.event & FAILED:
+                self._failed(peer, event)
                 continue
             peer.connected = event.event == zmq.EVENT_HANDSHAKE_SUCCEEDED
+            if peer.connected:
+                peer.handshakes.succeeded()
+                self._report(peer, None)
             if not peer.detecting:
                 continue
             if peer.connected and peer.dropped:
@@ -82,9 +89,29 @@ class FailureDetector:
                 peer.dropped = True
             if not peer.connected and not peer.probing:
                 peer.probing = True
-                task = self._loop.create_task(self._probe(peer, self._disconnected(peer.endpoint)))
-                self._probes.add(task)
-                task.add_done_callback(self._probed)
+                self._begin(self._probe(peer, self._disconnected(peer.endpoint)))
+
+    def _failed(self, peer: Peer, event: SocketEvent) -> None:
+        if event.event & FINAL:
+            self._abandoned(peer)
+        if refusal := peer.handshakes.named_by(event):
+            self._report(peer, refusal)
+        elif peer.handshakes.is_habit(self._loop.time()):
+            self._begin(self._investigate(peer))
+
+    async def _investigate(self, peer: Peer) -> None:
+        if refusal := await peer.handshakes.investigate(peer.place):
+            self._report(peer, refusal)
+
+    def _report(self, peer: Peer, refusal: Refusal | None) -> None:
+        if refusal is not None or peer.refused:
+            peer.refused = refusal is not None
+            self._refused(peer, refusal)
+
+    def _begin(self, probe: Coroutine[None, None, None]) -> None:
+        task = self._loop.create_task(probe)
+        self._probes.add(task)
+        task.add_done_callback(self._probed)
 
     async def _probe(self, peer: Peer, gone: Callable[[], None]) -> None:
         proved = await is_gone(peer.place, lambda: not peer.connected and peer.detecting)

@@ -38,13 +38,13 @@ from ..codec import REFUSAL, AnotherVersion, Codec, ProtocolError
 from ..wrong_port import redirected_port
 from .failure_detector import FailureDetector
 from .flags import AT_ONCE, READABLE, WRITABLE, events_of
-from .handshakes import FAILED, FINAL, Refusal
+from .handshakes import Refusal
 from .inbox import Inbox
 from .options import bind, new_context, new_socket
 from .peers import IDLE_SECONDS, Peer
 from .routes import Routes
 from .send_budget import MAX_AGE, MAX_FRAME, Counters, sendable, size_of
-from .socket_monitor import SocketEvent, SocketMonitor
+from .socket_monitor import SocketMonitor
 
 if TYPE_CHECKING:  # only secure clusters load them
     from ...actors.gate.gate import Caller
@@ -164,7 +164,7 @@ class Sockets:
         self.readable: deque[_Line] = deque()  # call `receive` while there are any
         self.touched: dict[_Line, None] = {}  # their ZMQ_EVENTS must be read again: call `settle` if there are any
         self._watcher = FailureDetector(
-            loop, self._context, listener.peer_disconnected, listener.peer_back, self._handshake
+            loop, self._context, listener.peer_disconnected, listener.peer_back, self._refused, self._abandoned
         )
         self._expiry: asyncio.TimerHandle | None = None
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep)
@@ -459,17 +459,13 @@ class Sockets:
             as_client(socket, self._keys)
         return socket
 
-    def _handshake(self, peer: Peer, event: SocketEvent) -> None:
-        if event.event & FINAL:
-            self._loop.call_later(REFUSED_SECONDS, self._connect_again, peer)
-        if event.event & FAILED:
-            if refusal := peer.handshakes.refusal(event, self._loop.time()):
-                peer.refused = True
-                self._listener.refused_by(peer.endpoint, refusal)
-        elif peer.refused:
-            peer.refused = False
-            self._listener.refused_by(peer.endpoint, None)
+    def _refused(self, peer: Peer, refusal: Refusal | None) -> None:
+        self._listener.refused_by(peer.endpoint, refusal)
+        if refusal is None:
             self._loop.call_soon(self._subscribe_again)
+
+    def _abandoned(self, peer: Peer) -> None:
+        self._loop.call_later(REFUSED_SECONDS, self._connect_again, peer)
 
     def _connect_again(self, peer: Peer) -> None:
         if not peer.socket.closed:

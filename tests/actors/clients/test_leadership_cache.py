@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from barnabas.actors.clients.leadership_cache import SUCCESSION_JITTER_MS, LeadershipCache
+from barnabas.actors.clients.leadership_cache import FAILOVER_MS, SUCCESSION_JITTER_MS, LeadershipCache
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.leadership import (
@@ -109,6 +109,31 @@ def test_another_controller_that_leaves_no_gap_is_no_hurry() -> None:
     assert listener.known.leaders[partition] == (3, 2)
     world.run(SUCCESSION_JITTER_MS + 50)
     assert len(world.requests(FetchLeadership)) == asked + 1
+
+
+def bereaved() -> tuple[ClientWorld, Listener, Partition]:
+    """A client that gets no broadcasts, and has just seen its leader die."""
+    world, listener, partition = listening()
+    world.heartbeats, world.down = False, {"b1"}
+    listener.known.broadcasts = []
+    listener.known.on_peer_gone("b1", world.ctx)
+    return world, listener, partition
+
+
+def test_a_client_without_broadcasts_asks_until_a_dead_leader_has_a_successor() -> None:
+    world, listener, partition = bereaved()
+    world.run(400)  # the other brokers still name the dead one
+    world.lead("t", 0, 2, tell=False)
+    world.run(150)
+    assert listener.known.leaders[partition] == (2, 1)
+
+
+def test_it_does_not_ask_for_a_successor_for_ever() -> None:
+    world, _, _ = bereaved()
+    world.run(FAILOVER_MS + 200)
+    asked = len(world.requests(FetchLeadership))
+    world.run(3_000)
+    assert len(world.requests(FetchLeadership)) <= asked + 4
 
 
 def test_a_frame_of_an_older_controller_is_ignored() -> None:
