@@ -103,6 +103,7 @@ def register(commands: Commands) -> None:
 
 
 def run_up(arguments: argparse.Namespace) -> int:
+    from ..cluster.config.listeners import open_port_warning
     from ..cluster.launch.supervisor import choosing_ports, stop
     from .common.output import say
 
@@ -113,6 +114,8 @@ def run_up(arguments: argparse.Namespace) -> int:
         outlive_the_reader()
     began = time.monotonic()
     config = with_options(_chosen_config(arguments), arguments)
+    if warning := open_port_warning(config):
+        say(warning)
     supervised = any(config.restarts(node) for node in config.nodes)
     ready = -1  # a descriptor that tells a waiting parent process when the cluster is ready; -1: none
     if supervised and arguments.detach:

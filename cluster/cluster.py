@@ -31,7 +31,15 @@ from ..client.internals.signatures import checked
 from ..transport.clock import monotonic
 from .config.broker_configs import with_like, with_topic_defaults
 from .config.loading import ClusterConfig, load, local
-from .config.overrides import Topics, with_broker_configs, with_registry, with_secure, with_topics
+from .config.overrides import (
+    Listeners,
+    Topics,
+    with_broker_configs,
+    with_listeners,
+    with_registry,
+    with_secure,
+    with_topics,
+)
 from .config.settings import Faults, Like, LinkKind
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.own_secrets import own_access
@@ -87,6 +95,7 @@ class Cluster:
         like: Like | None = None,
         registry: bool = False,
         secure: bool | None = None,
+        listeners: Listeners | None = None,
     ) -> None:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults`, `like` and
         `broker_configs` override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
@@ -100,6 +109,8 @@ class Cluster:
         With `secure=True` all connections are encrypted, clients must log in, and ACLs deny by default. The start
         writes keys and certificates to `directory / "secrets"`, and creates the super user "admin". A cluster in `data`
         that was secure stays so, unless `secure` is False.
+
+        `listeners` gives each broker more ports for Kafka clients. Each item has the keys of [[node.listener]].
         """
         self._has_config = config is not None
         if config is None:
@@ -121,6 +132,8 @@ class Cluster:
             config = with_topics(config, topics)
         self._broker_configs = dict(broker_configs or {})
         self._config = with_broker_configs(config, self._broker_configs) if broker_configs else config
+        if listeners:
+            self._config = with_listeners(self._config, listeners)
         self._data = None if data is None else Path(data)
         self._isolation = isolation
         self._guard: ForkGuard | None = None  # None: the cluster was not started yet
@@ -316,6 +329,11 @@ class Cluster:
                 'no node of this cluster serves Kafka clients: give one an address instead of kafka = "none"'
             )
         return self.formatted.kafka
+
+    @property
+    def bootstrap_servers(self) -> dict[str, str]:
+        """The bootstrap servers of each listener for Kafka clients, by its name."""
+        return self.formatted.bootstrap_servers
 
     @property
     def registry(self) -> str:

@@ -20,11 +20,14 @@ from barnabas.cli.common.arguments import PATHS
 from barnabas.cli.common.partition_arguments import targets_in
 from barnabas.cli.schemas import _candidate
 from barnabas.cli.security.users import _first_line
+from barnabas.client import Access
 from barnabas.client.user_text import NotText, expand_home, read_properties, read_user_lines
 from barnabas.cluster.config import loading
+from barnabas.cluster.directory.own_secrets import read_secret
 from barnabas.simulation import history
 from barnabas.simulation.schedule import Schedule
 from barnabas.testing import KafkaContainer
+from barnabas.transport.zmq_sockets.curve import CurveKeys
 from support.commands import COMMANDS
 from support.saved_text import FORMS
 
@@ -43,6 +46,11 @@ SAMPLES = {
     ),
     "cli/security/users.py": (lambda path: _first_line(str(path)), f"{WORD}\n"),
     "cluster/config/loading.py": (loading.load, f'[[node]]\nid = 1\nrack = "{WORD}"\n'),
+    "client/access.py": (
+        lambda path: Access.read(path).user,
+        Access("host:1", CurveKeys.new(), "NAME OF USER").as_text().replace("NAME OF USER", WORD),
+    ),
+    "cluster/directory/own_secrets.py": (lambda path: read_secret(Path(path)), f"{WORD}\n"),
     "client/user_text.py": (read_properties, f"# a comment\nname={WORD}\n"),
     "testing/container.py": (lambda path: KafkaContainer().with_env_file(path).env, f'NAME="{WORD}"\nOTHER=1\n'),
     "simulation/history.py": (history.read, history.dump([history.Op(WORD, "send", "t-0", 1, 2)]).decode()),
@@ -55,7 +63,8 @@ WITHOUT_SAMPLE = {
 OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
     *("cli/security/users", "cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
-    *("cluster/launch/container_data", "cluster/launch/start_topics", "testing/container", "client/user_text"),
+    *("cluster/launch/container_data", "cluster/launch/start_topics", "cluster/launch/first_user"),
+    *("testing/container", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),
     "simulation/scenarios/",

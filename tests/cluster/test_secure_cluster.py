@@ -178,6 +178,17 @@ def test_proxied_links_time_control_snapshots_and_forks_work(tmp_path):
 
 
 @pytest.mark.long
+def test_a_fork_has_more_listeners_on_ports_of_its_own():
+    listeners = [{"name": "MORE", "protocol": "SASL_SSL"}]
+    with (
+        Cluster(1, secure=True, listeners=listeners, isolation="thread") as cluster,
+        cluster.snapshot() as snapshot,
+        Cluster.fork(snapshot) as fork,
+    ):
+        assert fork.bootstrap_servers["MORE"] != cluster.bootstrap_servers["MORE"]
+
+
+@pytest.mark.long
 def test_workloads_and_the_registry_use_the_key_of_the_nodes():
     nodes = '[[node]]\nid = 1\n[[node]]\nid = 2\nactors = ["producer"]\n[[node]]\nid = 3\nactors = ["consumer"]\n'
     with Cluster(config=parse("[cluster]\nsecure = true\n" + nodes), registry=True) as cluster:
