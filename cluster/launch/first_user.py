@@ -26,24 +26,27 @@ def lacks_first_user(formatted: FormattedCluster) -> bool:
     return True
 
 
-def create_first_user(admin: Admin, formatted: FormattedCluster) -> None:
-    """Create the user with the password in its secret file. One that exists stays as it is. Raises ClusterRefused."""
+def create_first_user(admin: Admin, formatted: FormattedCluster) -> bool:
+    """Create the user with the password in its secret file. Return False if it exists. Raises ClusterRefused."""
     password = read_secret(SecretFiles(formatted.directory).password)
     try:
-        _create(admin, password)
+        new = _create(admin, password)
     except (BarnabasError, ValueError) as error:
         raise ClusterRefused(f"the user {FIRST_USER} cannot be created: {str(error).removesuffix('.')}.") from None
     write_secret(formatted.directory / CREATED_FILE, formatted.cluster_id + "\n")
+    return new
 
 
-def _create(admin: Admin, password: str) -> None:
+def _create(admin: Admin, password: str) -> bool:
     deadline = monotonic() + LEVEL_PATIENCE
     while True:
         try:
-            return admin.create_user(FIRST_USER, password)
+            admin.create_user(FIRST_USER, password)
         except Refused as refusal:
             if refusal.code is ErrorCode.DUPLICATE_RESOURCE:
-                return None
+                return False
             if refusal.code is not ErrorCode.UNSUPPORTED_VERSION or monotonic() > deadline:
                 raise
+        else:
+            return True
         time.sleep(0.02)  # no request waits until the level is raised

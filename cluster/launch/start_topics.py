@@ -14,7 +14,7 @@ import msgspec
 from ...client import Admin
 from ...client.errors import BarnabasError, TopicExists
 from ...transport.clock import monotonic
-from ..config.settings import Topic
+from ..config.settings import FIRST_USER, Topic
 from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.own_secrets import own_access
 from .first_user import create_first_user, lacks_first_user
@@ -27,7 +27,7 @@ class Created(NamedTuple):
     """The outcome of a start for the listed topics."""
 
     names: list[str]  # of the new topics
-    differences: list[str]  # a sentence for each topic that exists with other numbers than the listed ones
+    differences: list[str]  # a sentence for each topic or user that exists, and may differ from the listed one
 
 
 def has_work(formatted: FormattedCluster) -> bool:
@@ -37,9 +37,11 @@ def has_work(formatted: FormattedCluster) -> bool:
 
 def create_all(admin: Admin, formatted: FormattedCluster) -> Created:
     """Create the first user if the cluster needs it, and the topics. Raises ClusterRefused."""
-    if lacks_first_user(formatted):
-        create_first_user(admin, formatted)
-    return create_topics(admin, formatted.config.topics) if formatted.config.topics else Created([], [])
+    existed = lacks_first_user(formatted) and not create_first_user(admin, formatted)
+    created = create_topics(admin, formatted.config.topics) if formatted.config.topics else Created([], [])
+    if existed:
+        created.differences.append(f"the super user {FIRST_USER} exists already: a start does not change its password.")
+    return created
 
 
 def create_topics(admin: Admin, topics: tuple[Topic, ...]) -> Created:

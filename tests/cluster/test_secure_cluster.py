@@ -164,6 +164,14 @@ def test_a_cluster_becomes_secure_with_its_data_and_stays_so(tmp_path):
 
 
 @pytest.mark.long
+def test_the_switch_warns_about_a_user_who_becomes_the_super_user(tmp_path):
+    with Cluster(1, data=tmp_path, isolation="thread") as cluster, cluster.admin() as admin:
+        admin.create_user("admin", "of the open cluster")
+    with pytest.warns(RuntimeWarning, match="admin exists"), Cluster(1, data=tmp_path, isolation="thread", secure=True):
+        pass
+
+
+@pytest.mark.long
 def test_proxied_links_time_control_snapshots_and_forks_work(tmp_path):
     with Cluster(secure=True, links="proxied", faults="allowed", isolation="thread", topics=["t"]) as cluster:
         export_access(cluster.access, "admin", tmp_path / "file")
