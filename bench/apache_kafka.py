@@ -47,6 +47,8 @@ class ApacheKafka:
 
     With `sessions`, each node leads a session, as a node of Barnabas does. Linux may share the processors equally
     between sessions (autogroup), so a comparison needs this. Signals of the terminal then do not reach the nodes.
+
+    `second_listener` is the name of a further listener of each broker, which `properties` must describe.
     """
 
     def __init__(
@@ -58,6 +60,7 @@ class ApacheKafka:
         version: str = VERSION,
         directory: Path | None = None,
         sessions: bool = False,
+        second_listener: str = "",
     ) -> None:
         if nodes < 1:
             raise ValueError(f"a cluster needs at least one node, not {nodes}")
@@ -65,6 +68,8 @@ class ApacheKafka:
         self._properties = dict(properties or {})
         self._heap, self._version, self._directory, self._sessions = heap, version, directory, sessions
         self._brokers: dict[int, str] = {}
+        self._second_listener = second_listener
+        self._seconds: dict[int, str] = {}
         self._controllers: dict[int, str] = {}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._cleanup = ExitStack()
@@ -75,15 +80,21 @@ class ApacheKafka:
         return ",".join(self._brokers.values())
 
     @property
+    def second_bootstrap(self) -> str:
+        """The addresses of the second listener."""
+        return ",".join(self._seconds.values())
+
+    @property
     def pids(self) -> dict[int, int]:
         """The process id of each node, by node id."""
         return {node: process.pid for node, process in self._processes.items()}
 
     def __enter__(self) -> Self:
         java = ["java", "-cp", class_path(self._version)]
-        addresses = (f"{HOST}:{free.port}" for free in free_ports([Endpoint(HOST, 0)] * 2 * len(self._ids)))
+        addresses = (f"{HOST}:{free.port}" for free in free_ports([Endpoint(HOST, 0)] * 3 * len(self._ids)))
         self._brokers = {node: next(addresses) for node in self._ids}
         self._controllers = {node: next(addresses) for node in self._ids}
+        self._seconds = {node: next(addresses) for node in self._ids if self._second_listener}
         cluster_id = f"A{secrets.token_urlsafe(16)[1:]}"  # a leading dash would be read as an option
         with ExitStack() as cleanup:
             root = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="apache-kafka-", dir=self._directory)))
@@ -113,12 +124,13 @@ class ApacheKafka:
 
     def _configuration(self, node: int) -> str:
         replicas = min(len(self._ids), 3)
+        second = f",{self._second_listener}://{self._seconds[node]}" if self._seconds else ""
         properties: dict[str, object] = {
             "process.roles": "broker,controller",
             "node.id": node,
             "controller.quorum.voters": ",".join(f"{voter}@{address}" for voter, address in self._controllers.items()),
             "controller.listener.names": "CONTROLLER",
-            "listeners": f"PLAINTEXT://{self._brokers[node]},CONTROLLER://{self._controllers[node]}",
+            "listeners": f"PLAINTEXT://{self._brokers[node]},CONTROLLER://{self._controllers[node]}{second}",
             "log.dirs": f"data-{node}",
             "default.replication.factor": replicas,
             "min.insync.replicas": min(replicas, 2),

@@ -26,7 +26,7 @@ NOTES = {
     "DescribeGroups": "classic groups only, as in Kafka 4",
     **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), "SECURITY_DISABLED without an authorizer"),
     "AlterClientQuotas": "of users and client ids",
-    **dict.fromkeys(("SaslHandshake", "SaslAuthenticate"), "ILLEGAL_SASL_STATE, as at Kafka's PLAINTEXT listeners"),
+    **dict.fromkeys(("SaslHandshake", "SaslAuthenticate"), "ILLEGAL_SASL_STATE at a listener without SASL"),
     "ListTransactions": "there are none",
 }
 
@@ -44,7 +44,8 @@ def table() -> str:
 
 def differences() -> str:
     """Return the table of the differences that the conformance check allows."""
-    known = tomllib.loads(DIFFERENCES.read_text())["difference"]
+    explained = tomllib.loads(DIFFERENCES.read_text())
+    known = explained["difference"] + explained["authorizer"]
     rows = [
         f"| {each['what']} | {each['noticed_by']} | {'no' if each.get('default_only') else 'yes'} |" for each in known
     ]

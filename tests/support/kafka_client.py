@@ -12,8 +12,9 @@ from barnabas.bench.kafka_connection import Closed, KafkaConnection
 from barnabas.storage.disk.interface import Buffer
 from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.kafka.messages import fetch, metadata, produce
+from barnabas.transport.kafka.wire import Schema
 
-__all__ = ["Closed", "KafkaClient", "batch", "produce_request", "values"]
+__all__ = ["Closed", "KafkaClient", "batch", "error_codes", "produce_request", "values"]
 
 
 class KafkaClient(KafkaConnection):
@@ -77,3 +78,14 @@ def values(data: Sequence[int] | Buffer | None) -> list[bytes | None]:
     for position, header in iter_headers(whole):
         found += [record.value for record in decode_batch(whole[position : position + header.size])]
     return found
+
+
+def error_codes(value: object) -> list[int]:
+    """Return all error codes in a response."""
+    if isinstance(value, list):
+        return [code for element in value for code in error_codes(element)]
+    if not isinstance(value, Schema):
+        return []
+    fields = value.__struct_fields__
+    inner = [code for name in fields for code in error_codes(getattr(value, name))]
+    return [value.error_code, *inner] if "error_code" in fields else inner

@@ -4,6 +4,7 @@
     python tools/kafka_conformance Fetch       # only these APIs
     python tools/kafka_conformance --cluster   # asks a broker that is neither controller nor coordinator
     python tools/kafka_conformance --like kafka  # in a cluster that is like Kafka, where fewer differences remain
+    python tools/kafka_conformance --acls      # with an authorizer, as users with too few and with the needed ACLs
     python tools/kafka_conformance --record    # starts Apache Kafka and records its answers first
 
 The check covers each API and version that Barnabas advertises. It fails if it finds a difference that
@@ -19,6 +20,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
+import authorizer
 import cluster_cases
 import group_cases
 import record_cases
@@ -26,6 +28,7 @@ import security_cases
 import topic_cases
 from answers import Answers, comparable, differences, load, save
 from msgspec.structs import replace
+from principals import NO_ACLS, users_of
 from scene import COORDINATED, REQUIRED, VALID, Scene
 
 from barnabas import Cluster
@@ -39,6 +42,8 @@ from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
 
 NOT_COORDINATOR = 16
+AS = " / "  # between a case and its user
+NEVER_ANSWERED = ("DescribeUserScramCredentials", "all", NO_ACLS)  # by Kafka
 HERE = Path(__file__).resolve().parent
 CASES = vars(cluster_cases) | vars(group_cases) | vars(record_cases) | vars(security_cases) | vars(topic_cases)
 
@@ -71,8 +76,18 @@ def six_nodes(like: Like) -> Iterator[tuple[str, str]]:
         yield first, second
 
 
-def _started(config: ClusterConfig, like: Like) -> Cluster:
+@contextmanager
+def with_authorizer(like: Like) -> Iterator[tuple[str, str]]:
+    """Run one node. Yield its addresses for super users and for the users."""
+    config, listener = local(1), authorizer.listener()
+    config = replace(config, nodes=tuple(replace(node, listeners=(listener,)) for node in config.nodes))
+    with _started(config, like, authorizer.CONFIGS) as cluster:
+        yield cluster.kafka, listener.address
+
+
+def _started(config: ClusterConfig, like: Like, more: dict[str, str] | None = None) -> Cluster:
     configs = {
+        **(more or {}),
         "broker.session.timeout.ms": 120_000,  # a busy machine must not change the leader epochs
         # Kafka had these values when its answers were recorded.
         "group.initial.rebalance.delay.ms": 0,
@@ -101,49 +116,83 @@ def ask_all(address: str, coordinator: str, apis: list[AdvertisedApi]) -> Answer
     return answers
 
 
-def problems(kafka: Answers, barnabas: Answers, *, complete: bool, cluster: bool, like: Like) -> list[str]:
+def ask_as_users(address: str, login: str, apis: list[AdvertisedApi]) -> Answers:
+    """Send every case of these APIs as each of their users: in every version without ACLs, and else in the newest."""
+    answers: Answers = {}
+    authorizer.create_acls(address)
+    with closing(Scene(address, address)) as scene:
+        scene.await_coordinator()
+    for api, user in [(each, name) for each in apis for name in users_of(each.name)]:
+        with closing(Scene(address, address)) as scene:
+            for version in range(APIS[api.key].least if user == NO_ACLS else api.newest, api.newest + 1):
+                for case, fields in CASES[APIS[api.key].module](scene, version):
+                    if (api.name, case, user) == NEVER_ANSWERED:
+                        continue
+                    response = scene.ask_at(login, api.name, version, fields, user) or "connection closed"
+                    answers[api.name, f"{case}{AS}{user}", version] = comparable(response, scene.prefix)
+    return answers
+
+
+def problems(kafka: Answers, barnabas: Answers, *, complete: bool, cluster: bool, acls: bool, like: Like) -> list[str]:
     """Return the differences without an explanation. For `complete` answers, add the explanations of nothing."""
     found: dict[str, list[int]] = defaultdict(list)
     for (api, case, version), answer in barnabas.items():
         for difference in differences(kafka.get((api, case, version), "not recorded"), answer):
-            found[f"{api}, {case}, {difference}"].append(version)
+            name, _, user = case.partition(AS)
+            found[f"{api}, {name}, {difference}{user and f' as {user}'}"].append(version)
     explained = tomllib.loads((HERE / "differences.toml").read_text())
     known = [
         difference for difference in explained["difference"] if like != "kafka" or not difference.get("default_only")
     ]
     known += explained["topology"] if cluster else []
     patterns = [re.compile(pattern) for difference in known for pattern in difference["patterns"]]
+    expected = patterns
+    if acls:
+        expected = [re.compile(pattern) for difference in explained["authorizer"] for pattern in difference["patterns"]]
+        patterns += expected
     lines = [f"{line} (versions {versions})" for line, versions in found.items()]
     new = [line for line in lines if not any(pattern.match(line) for pattern in patterns)]
-    gone = [f"no longer differs: {pattern.pattern}" for pattern in patterns if not any(map(pattern.match, lines))]
+    gone = [f"no longer differs: {pattern.pattern}" for pattern in expected if not any(map(pattern.match, lines))]
     return new + gone if complete else new
+
+
+def _answers_of_kafka(*, acls: bool) -> Answers:
+    properties = {"offsets.topic.num.partitions": str(offsets_partitions())}
+    if acls:
+        with authorizer.apache_kafka(properties) as addresses:
+            return ask_as_users(*addresses, shown())
+    with ApacheKafka(properties=properties, heap="256M") as kafka:
+        return ask_all(kafka.bootstrap, kafka.bootstrap, shown())
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("apis", nargs="*", metavar="API", help="the APIs to compare (default: all)")
-    parser.add_argument("--cluster", action="store_true", help="run three brokers and three separate controllers")
+    shape = parser.add_mutually_exclusive_group()
+    shape.add_argument("--cluster", action="store_true", help="run three brokers and three separate controllers")
+    shape.add_argument("--acls", action="store_true", help="run with an authorizer, and ask as several users")
     parser.add_argument("--like", choices=("barnabas", "kafka"), default="barnabas", help="`like` of the cluster")
     parser.add_argument("--record", action="store_true", help="record Kafka's answers for all APIs first")
-    parser.add_argument("--answers", type=Path, default=HERE / f"kafka-{VERSION}.jsonl", help="the recorded answers")
+    parser.add_argument("--answers", type=Path, help="the recorded answers")
     arguments = parser.parse_args()
     if unknown := set(arguments.apis) - {api.name for api in shown()}:
         parser.error(f"Barnabas does not advertise {', '.join(sorted(unknown))}")
+    recorded = arguments.answers or HERE / f"kafka-{VERSION}{'-acls' if arguments.acls else ''}.jsonl"
     if arguments.record:
         try:
-            partitions = str(offsets_partitions())
-            with ApacheKafka(properties={"offsets.topic.num.partitions": partitions}, heap="256M") as kafka:
-                save(ask_all(kafka.bootstrap, kafka.bootstrap, shown()), arguments.answers)
+            save(_answers_of_kafka(acls=arguments.acls), recorded)
         except KafkaUnavailable as error:
             parser.exit(1, f"{error}\n")
     apis = [api for api in shown() if api.name in arguments.apis or not arguments.apis]
-    with (six_nodes if arguments.cluster else one_node)(arguments.like) as (address, coordinator):
-        answers = ask_all(address, coordinator, apis)
+    nodes = with_authorizer if arguments.acls else six_nodes if arguments.cluster else one_node
+    with nodes(arguments.like) as addresses:
+        answers = (ask_as_users if arguments.acls else ask_all)(*addresses, apis)
     found = problems(
-        load(arguments.answers),
+        load(recorded),
         answers,
         complete=not (arguments.apis or arguments.cluster),
         cluster=arguments.cluster,
+        acls=arguments.acls,
         like=arguments.like,
     )
     versions = sum(api.newest - api.least + 1 for api in apis)

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 from functools import cache, cached_property
 from typing import Any, get_args, get_type_hints
 
+from principals import PASSWORD
+
 from barnabas.bench.kafka_connection import BY_NAME, Closed, KafkaConnection
 from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.kafka.codec import messages
@@ -40,7 +42,7 @@ class Scene:
 
     def __init__(self, address: str, coordinator: str) -> None:
         self._address, self._coordinator = address, coordinator
-        self._connections = {place: KafkaConnection(place) for place in {address, coordinator}}
+        self._connections: dict[str, KafkaConnection] = {}
         self._names = 0
         self.prefix = f"{PREFIX}{secrets.token_hex(4)}-"
         self.unknown = f"{self.prefix}unknown"
@@ -54,13 +56,19 @@ class Scene:
         """Return the response, or None if the broker closes the connection instead."""
         return self.ask_at(self._coordinator if api in COORDINATED else self._address, api, version, fields)
 
-    def ask_at(self, place: str, api: str, version: int, fields: Fields) -> Any:  # noqa: ANN401
+    def ask_at(self, place: str, api: str, version: int, fields: Fields, user: str = "") -> Any:  # noqa: ANN401
+        """With a `user`, a new connection logs in first. A scene has only one user."""
         request = _build(_hints(messages(BY_NAME[api]).read_request)["return"], fields)
+        if place not in self._connections:
+            self._connections[place] = KafkaConnection(place)
+            if user:
+                self.ask_at(place, "SaslHandshake", -1, dict(mechanism="PLAIN"))
+                answer = self.ask_at(place, "SaslAuthenticate", -1, dict(auth_bytes=f"\0{user}\0{PASSWORD}".encode()))
+                assert not answer.error_code, f"{user} cannot log in: {answer}"
         try:
             return self._connections[place].ask(request, version)
         except Closed:
-            self._connections[place].socket.close()
-            self._connections[place] = KafkaConnection(place)
+            self._connections.pop(place).socket.close()
             return None
 
     def until(self, done: Callable[[Any], object], api: str, /, **fields: object) -> Any:  # noqa: ANN401

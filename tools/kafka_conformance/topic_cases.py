@@ -14,13 +14,13 @@ def metadata(scene: Scene, version: int) -> Cases:
     yield "all topics", dict(topics=None)
     yield UNKNOWN, (unknown := request(scene.new_name()))
     if version < 4:  # these versions always create the topic
-        scene.until(lambda found: not found.topics[0].error_code, "Metadata", **unknown)
+        scene.until(lambda found: not found.topics[0].error_code, "Metadata", topics=unknown["topics"])
     if version == 13:
         deleted = request(name := scene.new_topic())
         scene.ask("DeleteTopics", topics=[dict(name=name)], timeout_ms=TIMEOUT_MS)
         scene.until(lambda found: found.topics[0].error_code, "Metadata", **deleted)
         yield "deleted", deleted | dict(allow_auto_topic_creation=True)
-        scene.until(lambda found: not found.topics[0].error_code, "Metadata", **deleted)
+        scene.until(lambda found: not found.topics[0].error_code, "Metadata", topics=deleted["topics"])
     yield EMPTY, request("")
     yield WRONG, request("no spaces")
     yield "duplicate", request(scene.topic, scene.topic)

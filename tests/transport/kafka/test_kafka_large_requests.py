@@ -12,12 +12,14 @@ from typing import get_args, get_origin, get_type_hints
 import pytest
 
 from barnabas.bench.kafka_connection import BY_NAME, Closed
-from barnabas.simulation.swarm import Shape
+from barnabas.client.acls import acls_for
 from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.kafka.codec import messages
 from barnabas.transport.kafka.metadata_view import uuid_of
 from barnabas.transport.kafka.supported_apis import SERVED
 from barnabas.transport.kafka.wire import Schema
+from support.kafka_client import error_codes
+from support.worlds.acl_world import ONE_NODE, AclCluster
 from support.worlds.kafka_world import KafkaCluster
 
 pytestmark = pytest.mark.long
@@ -37,19 +39,32 @@ VALUES = {
 hints = cache(get_type_hints)
 NAMES = {"name", "topic", "resource_name", "topic_name"}
 INDEXES = {"index", "partition", "partition_index"}
+ANY_ACL = {"resource_type_filter": 2, "operation": 1, "permission_type": 1}
 SPECIAL = {
     "AlterConfigs": {"configs": [{"name": "retention.ms", "value": "86400000"}]},
     "IncrementalAlterConfigs": {"configs": [{"name": "retention.ms", "value": "86400001"}]},
     "CreateTopics": {"assignments": [], "configs": []},
     "CreatePartitions": {"assignments": None},
     "ConsumerGroupHeartbeat": {"member_id": "m", "topic_partitions": []},
+    "Produce": {"transactional_id": None},
+    "CreateAcls": {"principal": "User:eve", "host": "*", "operation": 3, "permission_type": 3},
+    "DeleteAcls": {"principal_filter": "User:eve", "host_filter": None, "resource_name_filter": "t0", **ANY_ACL},
+    "DescribeAcls": {"principal_filter": None, "host_filter": None, "resource_name_filter": None, **ANY_ACL},
+    "AlterUserScramCredentials": {
+        "deletions": [],
+        "mechanism": 1,
+        "iterations": 4096,
+        "salt": b"s",
+        "salted_password": b"p",
+    },
     "Fetch": {"forgotten_topics_data": []},
 }
 FIRST = ["FindCoordinator", "CreateTopics", "Produce", "OffsetCommit"]
 LAST = ["DeleteRecords", "CreatePartitions", "DeleteTopics"]
 WORKING = {*FIRST, *LAST, "Fetch", "ListOffsets", "Metadata", "DescribeConfigs", "AlterConfigs", "OffsetFetch"}
 """APIs whose requests must succeed for every topic: a refusal would cost no work."""
-ORDER = [*FIRST, *(api for api in SERVED if api not in FIRST + LAST), *LAST]
+ACLS = ["CreateAcls", "DescribeAcls", "DeleteAcls"]
+ORDER = [*FIRST, *ACLS, *(api for api in SERVED if api not in FIRST + ACLS + LAST), *LAST]
 
 
 def build(kind, values, ids, topic=None, index=None):
@@ -78,24 +93,12 @@ def build(kind, values, ids, topic=None, index=None):
     return kind(**fields)
 
 
-def error_codes(value):
-    if isinstance(value, list):
-        for element in value:
-            yield from error_codes(element)
-    elif isinstance(value, Schema):
-        for name in value.__struct_fields__:
-            yield from [value.error_code] if name == "error_code" else error_codes(getattr(value, name))
+class Counter:
+    """Counts on a cluster of one node. `most` is the largest number of calls that one of its inputs has made."""
 
-
-class Counted(KafkaCluster):
-    """One node. `most` is the largest number of calls that one of its inputs has made."""
-
-    def __init__(self):
-        super().__init__(shape=Shape(controllers=1, brokers=1, replication=1, min_insync=1))
-        self.most = 0
-        self.machines.start()
-        self.until(lambda: self.listener("b1").serving)
-        give = self.world.input
+    def __init__(self, cluster, connect):
+        self.cluster, self.connect, self.most = cluster, connect, 0
+        give = cluster.world.input
 
         count = lru_cache(maxsize=0)(slice)  # counts its calls without running any Python code
 
@@ -111,26 +114,43 @@ class Counted(KafkaCluster):
             give(host, run)
             self.most = max(self.most, count.cache_info().misses // 2)  # each call returns too
 
-        self.world.input = counted
+        cluster.world.input = counted
 
     def ask(self, request):
         """Return the response, and the largest work of an input until the node has come to rest."""
         self.most = 0
-        with self.connect("b1") as client:
+        with self.connect() as client:
             try:
                 response = client.ask(request)
             except Closed:
                 response = None
-        self.run(300)
+        self.cluster.run(300)
         return response, self.most
 
 
-def test_a_request_for_all_topics_is_handled_in_slices():
-    cluster, work = Counted(), {}
+def assert_slices(cluster, connect, outcomes):
+    """Send each API. `outcomes` are the error codes in the responses of the APIs that work."""
+    counter, work = Counter(cluster, connect), {}
     view = cluster.listener("b1").core.state.view
     for api in ORDER:
         kind = get_type_hints(messages(BY_NAME[api]).read_request)["return"]
         ids = {name: uuid_of(known.id) for name in TOPICS if api != "DeleteTopics" and (known := view.topic(name))}
-        response, work[api] = cluster.ask(build(kind, VALUES | SPECIAL.get(api, {}), ids))
-        assert api not in WORKING or set(error_codes(response)) == {0}, api
+        response, work[api] = counter.ask(build(kind, VALUES | SPECIAL.get(api, {}), ids))
+        assert api not in WORKING or 0 in set(error_codes(response)) <= outcomes, api
     assert {api: calls for api, calls in work.items() if calls > MOST_CALLS} == {}
+
+
+def test_a_request_for_all_topics_is_handled_in_slices():
+    cluster = KafkaCluster(shape=ONE_NODE)
+    cluster.machines.start()
+    cluster.until(lambda: cluster.listener("b1").serving)
+    assert_slices(cluster, lambda: cluster.connect("b1"), {0})
+
+
+def test_so_it_is_if_acls_deny_most_of_the_names():
+    cluster = AclCluster()
+    existing = [cluster.request("CreateTopics", name, num_partitions=2).topics[0] for name in TOPICS[200:]]
+    cluster.root.ask(cluster.request("CreateTopics", "", topics=existing, timeout_ms=60_000))
+    cluster.grant(acls_for("ada", "all", group="g"))
+    cluster.grant([acl for name in TOPICS[:20] for acl in acls_for("ada", "all", topic=name, group=name)])
+    assert_slices(cluster, lambda: cluster.connect_as("ada"), {0, 29, 30, 100})

@@ -19,6 +19,12 @@ from ..messages.describe_user_scram_credentials import (
     DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,
 )
+from ..messages.list_partition_reassignments import (
+    ListPartitionReassignmentsRequest,
+    ListPartitionReassignmentsResponse,
+    OngoingPartitionReassignment,
+    OngoingTopicReassignment,
+)
 from ..request_context import RequestContext
 from ..wire import Schema
 
@@ -27,6 +33,16 @@ async def for_each_partition(request: Schema, refusal: Refusal, context: Request
     """Return the response that has the error at its top and in each partition."""
     _, errors = await Splitter(context, lambda path: refusal if len(path) > 1 else None).split(request)
     return refused(errors or schema_of(context.header.api, "Response")(), refusal)
+
+
+async def list_reassignments(
+    request: ListPartitionReassignmentsRequest, refusal: Refusal, context: RequestContext
+) -> Schema:
+    topics = await context.in_slices(
+        OngoingTopicReassignment(topic.name, list(map(OngoingPartitionReassignment, topic.partition_indexes)))
+        for topic in request.topics or ()
+    )
+    return ListPartitionReassignmentsResponse(0, refusal.error, refusal.message, topics)
 
 
 async def create_acls(request: CreateAclsRequest, refusal: Refusal, context: RequestContext) -> Schema:

@@ -12,14 +12,16 @@ from typing import Any
 from ....actors.errors import ErrorCode
 from ....actors.messages.acls import CLUSTER, Operation, ResourceType, resource_in_words
 from ....actors.messages.coordinators import CoordinatorKind
-from ..apis import config_resources, coordinators, fetch, group_offsets
+from ..apis import classic_groups, config_resources, coordinators, fetch, group_offsets
 from ..entries.layouts import key_of
 from ..entries.refusals import Refusal
+from ..messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from ..messages.create_topics import CreatableTopic
 from ..messages.delete_topics import DeleteTopicState
 from ..messages.fetch import FetchRequest, FetchTopic
 from ..messages.find_coordinator import FindCoordinatorRequest
 from ..messages.init_producer_id import InitProducerIdRequest
+from ..messages.join_group import JoinGroupRequest
 from ..messages.offset_fetch import OffsetFetchRequest
 from ..messages.offset_for_leader_epoch import OffsetForLeaderTopic
 from ..messages.produce import ProduceRequest
@@ -152,6 +154,17 @@ def deleted_topic(entry: DeleteTopicState | str, request: Schema, context: Reque
 
 
 # --- Groups
+
+
+def joined_group(request: JoinGroupRequest, _: Schema, context: RequestContext) -> Refusal | None:
+    refusal = need(context, Operation.READ, GROUP, request.group_id)
+    protocol = None if context.version >= classic_groups.NULLABLE_FROM else ""
+    return refusal and refusal._replace(fields=(("member_id", ""), ("protocol_name", protocol)))
+
+
+def group_of_heartbeat(request: ConsumerGroupHeartbeatRequest, _: Schema, context: RequestContext) -> Refusal | None:
+    refusal = need(context, Operation.READ, GROUP, request.group_id)
+    return refusal and refusal._replace(fields=(("member_id", None),))
 
 
 def coordinator_key(key: str, request: FindCoordinatorRequest, context: RequestContext) -> Refusal | None:

@@ -61,11 +61,11 @@ RULES: dict[str, Rule] = {
     "IncrementalAlterConfigs": Rule(topic=on_config_resource(ALTER_CONFIGS)),
     # Groups
     "FindCoordinator": Rule(checks.only_coordinator_key, group=checks.coordinator_key),
-    "JoinGroup": Rule(on_group(READ)),
+    "JoinGroup": Rule(checks.joined_group),
     "SyncGroup": Rule(on_group(READ)),
     "Heartbeat": Rule(on_group(READ)),
     "LeaveGroup": Rule(on_group(READ)),
-    "ConsumerGroupHeartbeat": Rule(on_group(READ)),  # the handler checks names, and the coordinator patterns
+    "ConsumerGroupHeartbeat": Rule(checks.group_of_heartbeat),  # the handler checks topics, the coordinator patterns
     "OffsetCommit": Rule(on_group(READ), topic=on_topic(READ)),
     "OffsetFetch": Rule(checks.only_group_of_offsets, on_group(DESCRIBE), on_topic(DESCRIBE), emptied=True),
     "OffsetDelete": Rule(on_group(DELETE), topic=on_topic(READ), emptied=True),
@@ -76,7 +76,7 @@ RULES: dict[str, Rule] = {
     # The cluster. With these rights, a client sees the names of all topics.
     "ElectLeaders": Rule(on_cluster(ALTER), answer=answers.for_each_partition),
     "AlterPartitionReassignments": Rule(on_cluster(ALTER), answer=answers.for_each_partition),
-    "ListPartitionReassignments": Rule(on_cluster(DESCRIBE)),
+    "ListPartitionReassignments": Rule(on_cluster(DESCRIBE), answer=answers.list_reassignments),
     "DescribeLogDirs": Rule(on_cluster(DESCRIBE)),
     "ListConfigResources": Rule(on_cluster(DESCRIBE_CONFIGS)),
     "UpdateFeatures": Rule(on_cluster(ALTER)),

@@ -33,8 +33,8 @@ async def describe_acls(request: DescribeAclsRequest, context: RequestContext) -
     if image.authorizer is None:
         return DescribeAclsResponse(0, *_DISABLED)
     wanted = _filter(request)
-    if isinstance(wanted, str):
-        return DescribeAclsResponse(0, ErrorCode.INVALID_REQUEST, wanted)
+    if isinstance(wanted, str):  # no ACL has an operation or type that this cluster does not know
+        return DescribeAclsResponse()
     acls = list(image.security.acls)
     resources: dict[tuple[int, str, int], list[AclDescription]] = {}
 

@@ -39,12 +39,12 @@ async def consumer_group_heartbeat(
     if "consumer" not in context.view.image.broker_config(PROTOCOLS).split(","):
         reason = f"The group protocol consumer is not in {PROTOCOLS} of the brokers."
         return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.UNSUPPORTED_VERSION, error_message=reason)
-    problem = _problem(request, context.version)
-    if problem is not None:
-        return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=problem)
     guarded = context.view.image.authorizer is not None
     if guarded and (reason := await _forbidden_topic(request.subscribed_topic_names or [], context)):
         return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED, error_message=reason)
+    problem = _problem(request, context.version)
+    if problem is not None:
+        return ConsumerGroupHeartbeatResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=problem)
     owned = request.topic_partitions
     done = await context.ask(
         GROUPS,
