@@ -126,4 +126,6 @@ def refusal_sentence(access: Access, endpoint: str, refusal: Refusal) -> str:
         Refusal.NO_NODE: ". Correct the address",
         Refusal.UNKNOWN_KEY: f": the key or its user was deleted. Replace {source} with {_EXPORT}",
     }
+    if access.keys is not None and access.keys.public == access.keys.cluster:
+        advice = {}  # the nodes' own key, which no export replaces
     return f"the node at {endpoint.removeprefix('tcp://')} {refusal.value}{advice.get(refusal, '')}"

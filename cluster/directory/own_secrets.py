@@ -74,4 +74,4 @@ def own_access(formatted: FormattedCluster) -> Access:
         return Access(formatted.bootstrap)
     files = SecretFiles(formatted.directory)
     keys, authority = cluster_keys(formatted.directory), read_secret(files.authority) + "\n"
-    return Access(formatted.bootstrap, keys, authority=authority, source=str(files.cluster_key))
+    return Access(formatted.bootstrap, keys, authority=authority)
