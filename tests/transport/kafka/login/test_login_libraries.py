@@ -14,7 +14,10 @@ from support.logins import LIBRARIES, Credentials, log_in, over_tls
 from support.real_clusters import eventually
 
 PASSWORD, STATIC_PASSWORD, KEY_PASSWORD = "pässwörd²-of-alice", "password-of-bob", "password-of-the-key"
-WAYS = ["PLAIN", "static", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "certificate"]
+LONG_WAYS = ["PLAIN", "static", "SCRAM-SHA-256", "OAUTHBEARER", "certificate"]
+WAYS = ["SCRAM-SHA-512", *(pytest.param(way, marks=pytest.mark.long) for way in LONG_WAYS)]
+
+pytestmark = pytest.mark.xdist_group("login libraries")
 
 
 @pytest.fixture(scope="module")
@@ -59,6 +62,7 @@ def test_a_library_writes_and_reads(place, library, way):
     assert client.read(topic, 2) == values
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("library", LIBRARIES)
 @pytest.mark.parametrize("way", ["PLAIN", "SCRAM-SHA-512", "certificate"])
 def test_a_refused_library_fails_and_an_event_has_the_reason(place, library, way):

@@ -1,0 +1,68 @@
+"""Kafka clients at a secure cluster of three nodes, while leaders are killed."""
+
+import pytest
+
+from barnabas import Cluster
+from barnabas.actors.errors import ErrorCode
+from barnabas.cluster.config import local
+from barnabas.cluster.config.overrides import with_broker_configs, with_listeners, with_secure
+from barnabas.cluster.directory.secret_files import SecretFiles
+from support.certificates import Authority, TokenIssuer
+from support.kafka_client import KafkaClient
+from support.logins import LIBRARIES, Credentials
+
+pytestmark = [pytest.mark.long, pytest.mark.xdist_group("secure kafka")]
+
+PASSWORD = "password of alice"
+
+
+@pytest.fixture(scope="module")
+def secure(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("secure")
+    authority, issuer = Authority(directory), TokenIssuer(directory)
+    configs = {
+        "super.users": "User:alice;User:CN=carol",
+        "offsets.topic.num.partitions": 1,
+        "sasl.oauthbearer.jwks.endpoint.url": f"file:{issuer.jwks}",
+        "sasl.oauthbearer.expected.audience": issuer.AUDIENCE,
+        "sasl.oauthbearer.expected.issuer": issuer.ISSUER,
+    }
+    config = with_broker_configs(with_secure(local(3), secure=True), configs)
+    listeners = [{"protocol": "SSL", "ca": authority.ca, "client_auth": "required"}, {"protocol": "PLAINTEXT"}]
+    with Cluster(config=with_listeners(config, listeners)) as cluster:
+        with cluster.admin() as admin:
+            admin.create_user("alice", PASSWORD)
+        ca = str(SecretFiles(cluster.directory).authority)
+        ways = {
+            way: Credentials(cluster.kafka, ca, way, "alice", PASSWORD)
+            for way in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
+        }
+        ways["OAUTHBEARER"] = Credentials(cluster.kafka, ca, "OAUTHBEARER", secret=issuer.token())
+        ways["certificate"] = Credentials(
+            cluster.formatted.bootstrap_servers["SSL"], ca, certificate=authority.issue("CN=carol")
+        )
+        yield cluster, ways
+
+
+@pytest.mark.timeout(120)
+@pytest.mark.parametrize("way", ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "certificate"])
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_a_producer_and_a_group_go_on_after_the_leader_is_killed(secure, library, way):
+    cluster, ways = secure
+    cluster.create_topic(topic := f"{library}-{way}")
+    client, leader = LIBRARIES[library](ways[way]), cluster.leader(topic, 0)
+    client.write(topic, [b"0"])
+    assert client.read(topic, 1, group=topic) == [b"0"]
+    try:
+        client.write(topic, [b"1", b"2", b"3"], lambda: leader in cluster.alive() and cluster.kill(leader))
+        assert client.read(topic, 3, group=topic) == [b"1", b"2", b"3"]
+    finally:
+        cluster.restart(leader)
+        cluster.await_isr(topic)
+
+
+def test_a_listener_without_a_login_has_only_the_rights_of_the_anonymous_user(secure):
+    cluster, _ = secure
+    cluster.create_topic("private")
+    with KafkaClient(cluster.formatted.bootstrap_servers["PLAINTEXT"]) as client:
+        assert client.metadata("private").error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED

@@ -1,0 +1,71 @@
+"""Certificates in each form that users have, and the sentences for those that cannot be used."""
+
+import ssl
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from barnabas.transport.changing_files import UnusableFile
+from barnabas.transport.tls_context import TlsSettings, server_contexts
+from support.certificates import Authority
+
+
+@pytest.fixture
+def authority(tmp_path):
+    return Authority(tmp_path)
+
+
+def load(*arguments, **settings):
+    return server_contexts(TlsSettings(*arguments, **settings), "the test", print).current()
+
+
+def shake_hands(server, client):
+    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
+    ends = [client.wrap_bio(back, there, server_hostname="localhost"), server.wrap_bio(there, back, server_side=True)]
+    for end in ends:
+        with pytest.raises(ssl.SSLWantReadError):
+            end.do_handshake()
+    for end in ends:
+        end.do_handshake()
+    return ends[1].getpeercert()["subject"]
+
+
+def test_every_form_of_certificates_works_and_leaves_no_key_behind(authority, tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", tempfile.mkdtemp(dir=tmp_path))
+    plain, locked = authority.server(), authority.server(password="pw")
+    texts, ca = [Path(path).read_text() for path in locked], Path(authority.ca).read_text()
+    both = tmp_path / "both.pem"
+    both.write_text(Path(plain.key).read_text() + Path(plain.certificate).read_text(), "utf-8-sig", newline="\r\n")
+    common = {"client_auth": "required", "key_password": lambda: "pw", "ca_password": lambda: "other"}
+    for own, trusted in (
+        (plain, authority.ca),
+        (locked, ca),
+        ([str(both)], authority.truststore("other")),
+        ([plain.pkcs12("pw")], ca.replace("\n", "\\n")),
+        (texts, ca),
+        ([text.replace("\n", " ") for text in texts], ca),
+    ):
+        client = authority.client_context(authority.issue("CN=alice"))
+        assert shake_hands(load(*own, ca=trusted, **common), client) == ((("commonName", "alice"),),)
+    assert not any(Path(tempfile.gettempdir()).iterdir())
+
+
+def test_a_file_that_cannot_be_used_is_named_with_the_reason(authority, tmp_path):
+    server, jks = authority.server(), tmp_path / "my store.jks"
+    jks.write_bytes(b"\xfe\xed\xfe\xed\0\0\0\2")
+    for arguments, settings, sentence in (
+        ([str(jks)], {}, r"keytool -importkeystore -srckeystore '.*my store.jks' -destkeystore '.*my store.p12'"),
+        (server, {"ca": str(jks)}, "is a JKS store"),
+        ([str(tmp_path / "none")], {}, "none cannot be read: no such file"),
+        ([server.certificate], {}, "has no private key"),
+        ([server.key], {}, "has no certificate"),
+        ([server.certificate, authority.server().key], {}, "the key belongs to another certificate"),
+        (authority.server(password="pw"), {}, "the password of the key is wrong or missing"),
+        ([server.pkcs12("pw")], {"key_password": lambda: "hunter2"}, "its password is wrong or missing"),
+        ([Path(server.key).read_text()], {}, "^the text in PEM has no certificate$"),
+        ([__file__], {}, "is neither PEM in ASCII nor PKCS12"),
+        (server, {"ca": server.key}, "no valid certificate of an authority"),
+    ):
+        with pytest.raises(UnusableFile, match=sentence):
+            load(*arguments, **settings)
