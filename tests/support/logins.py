@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import hmac
+import socket
 import ssl
 import time
 import uuid
@@ -20,6 +21,7 @@ from support.kafka_client import KafkaClient
 
 
 def over_tls(client: KafkaClient, context: ssl.SSLContext) -> KafkaClient:
+    client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # as the libraries do
     client.socket = context.wrap_socket(client.socket, server_hostname="localhost")
     return client
 

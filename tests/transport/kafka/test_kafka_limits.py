@@ -73,7 +73,7 @@ def test_a_connection_that_asks_for_nothing_is_closed_after_its_time() -> None:
 
 def test_a_request_that_waits_is_not_idle() -> None:
     silent = StandIn(lambda message: None)
-    with opened(silent, connections_max_idle_ms=50, sweep_ms=10) as place, place.client() as client:
+    with opened(silent, connections_max_idle_ms=300, sweep_ms=10) as place, place.client() as client:
         client.tell(fetch_request())
         silent.hear_only(Consume)
         with place.client() as idle:

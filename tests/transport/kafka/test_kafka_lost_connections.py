@@ -36,12 +36,12 @@ def read(client: KafkaClient, size: int) -> None:
 
 
 @pytest.fixture(params=["memory", "log"])
-def broker(request: pytest.FixtureRequest) -> StandIn:
+def broker(request: pytest.FixtureRequest, small_buffers: None) -> StandIn:
     """Return a broker that sends its large answers from memory, or from a log."""
     return StandIn(record_bytes=ANSWER) if request.param == "memory" else StandIn(log=filled_log(ANSWER))
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def small_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the socket buffers small. The loop asks for more data only when it has sent everything, so the next write
     goes to the socket at once and may fail at once.

@@ -25,11 +25,22 @@ from support.certificates import Authority
 from support.kafka_client import KafkaClient
 from support.logins import over_tls
 
-pytestmark = [pytest.mark.long, pytest.mark.usefixtures("loop")]
+pytestmark = pytest.mark.long
 
 broker, small_buffers = test_kafka_lost_connections.broker, test_kafka_lost_connections.small_buffers
+
+
+@pytest.mark.usefixtures("loop")
+class TestOnBothLoops:
+    """The tests with a stand-in for the broker. A broker in its own process chooses its event loop itself."""
+
+
 for module in (test_kafka_limits, test_kafka_lost_connections, test_kafka_slow_readers):
-    globals().update({name: test for name, test in vars(module).items() if name.startswith("test_")})
+    for name in [name for name in vars(module) if name.startswith("test_")]:
+        if "filled_cluster" in getattr(module, name).__code__.co_names:
+            globals()[name] = getattr(module, name)
+        else:
+            setattr(TestOnBothLoops, name, staticmethod(getattr(module, name)))
 
 
 class LikePlain(ssl.SSLSocket):

@@ -6,8 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from barnabas import Cluster
-from barnabas.cluster.config import local
-from barnabas.cluster.config.overrides import with_listeners
 from support.certificates import Authority, TokenIssuer
 from support.kafka_client import KafkaClient
 from support.logins import LIBRARIES, Credentials, log_in, over_tls
@@ -31,14 +29,14 @@ def place(tmp_path_factory):
         {"protocol": "SASL_SSL", "name": "short", "reauth_ms": 2000, **tls},  # kafka-python needs at least 1 s
         {"protocol": "SSL", "ca": authority.ca, "client_auth": "required", **tls},
     ]
-    with Cluster(config=with_listeners(local(1), listeners), faults="allowed") as cluster:
+    with Cluster(1, listeners=listeners, faults="allowed") as cluster:
         with cluster.admin() as admin:
             admin.create_user("alice", PASSWORD)
         yield SimpleNamespace(cluster=cluster, authority=authority, issuer=issuer)
 
 
 def credentials(place, way):
-    servers, ca = place.cluster.formatted.bootstrap_servers, place.authority.ca
+    servers, ca = place.cluster.bootstrap_servers, place.authority.ca
     if way == "certificate":
         return Credentials(servers["SSL"], ca, certificate=place.authority.issue("CN=carol"))
     if way == "static":
@@ -88,7 +86,7 @@ def test_a_library_logs_in_again_on_the_same_connection(place, library):
 
     began = max((each.time for each in place.cluster.requests()), default=0)
     place.cluster.create_topic(topic := f"again-{library}")
-    who = credentials(place, "SCRAM-SHA-256")._replace(servers=place.cluster.formatted.bootstrap_servers["SHORT"])
+    who = credentials(place, "SCRAM-SHA-256")._replace(servers=place.cluster.bootstrap_servers["SHORT"])
     LIBRARIES[library](who).write(topic, iter(lambda: None if again() else b"x", None))
 
 

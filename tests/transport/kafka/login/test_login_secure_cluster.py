@@ -4,8 +4,6 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
-from barnabas.cluster.config import local
-from barnabas.cluster.config.overrides import with_broker_configs, with_listeners, with_secure
 from barnabas.cluster.directory.secret_files import SecretFiles
 from support.certificates import Authority, TokenIssuer
 from support.kafka_client import KafkaClient
@@ -27,9 +25,8 @@ def secure(tmp_path_factory):
         "sasl.oauthbearer.expected.audience": issuer.AUDIENCE,
         "sasl.oauthbearer.expected.issuer": issuer.ISSUER,
     }
-    config = with_broker_configs(with_secure(local(3), secure=True), configs)
     listeners = [{"protocol": "SSL", "ca": authority.ca, "client_auth": "required"}, {"protocol": "PLAINTEXT"}]
-    with Cluster(config=with_listeners(config, listeners)) as cluster:
+    with Cluster(secure=True, broker_configs=configs, listeners=listeners) as cluster:
         with cluster.admin() as admin:
             admin.create_user("alice", PASSWORD)
         ca = str(SecretFiles(cluster.directory).authority)
@@ -38,9 +35,7 @@ def secure(tmp_path_factory):
             for way in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
         }
         ways["OAUTHBEARER"] = Credentials(cluster.kafka, ca, "OAUTHBEARER", secret=issuer.token())
-        ways["certificate"] = Credentials(
-            cluster.formatted.bootstrap_servers["SSL"], ca, certificate=authority.issue("CN=carol")
-        )
+        ways["certificate"] = Credentials(cluster.bootstrap_servers["SSL"], ca, certificate=authority.issue("CN=carol"))
         yield cluster, ways
 
 
@@ -64,5 +59,5 @@ def test_a_producer_and_a_group_go_on_after_the_leader_is_killed(secure, library
 def test_a_listener_without_a_login_has_only_the_rights_of_the_anonymous_user(secure):
     cluster, _ = secure
     cluster.create_topic("private")
-    with KafkaClient(cluster.formatted.bootstrap_servers["PLAINTEXT"]) as client:
+    with KafkaClient(cluster.bootstrap_servers["PLAINTEXT"]) as client:
         assert client.metadata("private").error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED
