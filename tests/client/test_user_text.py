@@ -24,6 +24,7 @@ from barnabas.client import Access
 from barnabas.client.user_text import NotText, expand_home, read_properties, read_user_lines
 from barnabas.cluster.config import loading
 from barnabas.cluster.directory.own_secrets import read_secret
+from barnabas.cluster.node.login_settings import _password_in
 from barnabas.simulation import history
 from barnabas.simulation.schedule import Schedule
 from barnabas.testing import KafkaContainer
@@ -51,6 +52,7 @@ SAMPLES = {
         Access("host:1", CurveKeys.new(), "NAME OF USER").as_text().replace("NAME OF USER", WORD),
     ),
     "cluster/directory/own_secrets.py": (lambda path: read_secret(Path(path)), f"{WORD}\n"),
+    "cluster/node/login_settings.py": (lambda path: _password_in(str(path)), f"{WORD}\n"),
     "client/user_text.py": (read_properties, f"# a comment\nname={WORD}\n"),
     "testing/container.py": (lambda path: KafkaContainer().with_env_file(path).env, f'NAME="{WORD}"\nOTHER=1\n'),
     "simulation/history.py": (history.read, history.dump([history.Op(WORD, "send", "t-0", 1, 2)]).decode()),
@@ -68,6 +70,7 @@ OWN_FILES = (
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),
     "simulation/scenarios/",
+    "transport/changing_files",  # certificates, which OpenSSL reads
 )
 
 
