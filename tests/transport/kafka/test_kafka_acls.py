@@ -144,6 +144,13 @@ def test_a_refusal_concerns_only_its_topic(cluster, api, field):
         assert [NO_TOPIC in error_codes(entry) for entry in entries] == [False, True]
 
 
+def test_a_group_that_is_named_twice_gets_its_refusals_in_each_answer(cluster):
+    cluster.grant(acls_for("ada", "describe", group="audit"))
+    request = cluster.request("OffsetFetch", "wages", "audit")
+    request.groups *= 2
+    assert [error_codes(group) for group in cluster.connect_as("ada").ask(request).groups] == [[0, NO_TOPIC]] * 2
+
+
 # --- Lists and masks
 
 

@@ -125,18 +125,18 @@ async def merged(response: Schema, errors: Schema, context: RequestContext, topi
         entries = list(getattr(answer, answered))
         if getattr(answer, "error_code", 0) and not entries:
             return
-        places = {}
-        for place, entry in enumerate(entries):
-            places[_identity(entry, kind, topic_name)] = place
+        places: dict[object, list[int]] = {}  # a request may repeat a name; each answer takes the errors of one entry
+        for place in reversed(range(len(entries))):
+            places.setdefault(_identity(entries[place], kind, topic_name), []).append(place)
             yield
         for entry in getattr(errors, answered):
             found = places.get(_identity(entry, kind, topic_name))
-            if found is None:
+            if not found:
                 entries.append(entry)
             elif getattr(entry, "error_code", 0):
-                entries[found] = entry
+                entries[found.pop()] = entry
             else:
-                yield from merge(entries[found], entry, levels[1:])
+                yield from merge(entries[found.pop()], entry, levels[1:])
             yield
         setattr(answer, answered, entries)
 
