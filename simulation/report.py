@@ -49,8 +49,9 @@ class Report(msgspec.Struct, kw_only=True):
         """Describe the result in one line."""
         speed = self.simulated_s / self.cpu_s if self.cpu_s else 0.0
         verdict = "ok" if self.ok else f"FAIL {self.violations[0]}"
+        faults = sum(self.faults.values())
         return (
-            f"seed {self.seed}: {self.acknowledged} writes acknowledged, {sum(self.faults.values())} faults,"
+            f"seed {self.seed}: {self.acknowledged} writes acknowledged, {faults} fault{'s' * (faults != 1)},"
             f" {self.events} events in {self.simulated_s:.0f} s ({speed:.1f}x real time): {verdict}"
         )
 

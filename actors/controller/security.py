@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import math
 import re
-from ipaddress import ip_address
+from ipaddress import ip_network
 
 from ..errors import ErrorCode
 from ..messages.acls import CLUSTER, WILDCARD, Acl, Operation, Pattern, Permission, ResourceType
@@ -172,7 +172,7 @@ def check_acl(acl: Acl) -> None:
     elif not all(acl.principal.partition(":")):
         problem = f"has the principal {acl.principal!r:.100}, expected the form User:NAME"
     elif acl.host != WILDCARD and not _is_address(acl.host):
-        problem = f"has the host {acl.host!r:.100}, expected an IP address or *"
+        problem = f"has the host {acl.host!r:.100}, expected an IP address, a network or *"
     else:
         return
     raise AdminRequestRefused(ErrorCode.INVALID_REQUEST, f"The ACL {problem}.")
@@ -180,7 +180,7 @@ def check_acl(acl: Acl) -> None:
 
 def _is_address(host: str) -> bool:
     try:
-        ip_address(host)
+        ip_network(host, strict=False)
     except ValueError:
         return False
     return "%" not in host

@@ -16,9 +16,11 @@ from ..controller.controller import Controller
 from ..kernel import Actor, Message
 from ..messages.envelope import Denied
 from ..metadata.image import MetadataImage
+from ..quota_meter import QuotaMeter
 from .filters import filtered
 from .rights import NotAllowed, Rights
 from .rules import RULES, Verdict
+from .throttle import count_read, throttled
 
 OPEN_ACTORS = frozenset(("broker", "controller", "groups", "events"))
 """The actors that serve clients. The others, such as `gateway`, act with the rights of the node."""
@@ -34,10 +36,11 @@ class Caller(NamedTuple):
 class NativeGate:
     """The gate of one node, which has these actors."""
 
-    def __init__(self, actors: Mapping[str, Actor], refusals: AccessRefusals) -> None:
+    def __init__(self, actors: Mapping[str, Actor], refusals: AccessRefusals, meter: QuotaMeter) -> None:
         self._broker = next((actor for actor in actors.values() if isinstance(actor, Broker)), None)
         self._controller = next((actor for actor in actors.values() if isinstance(actor, Controller)), None)
         self._refusals = refusals
+        self._meter = meter
         self._callers: dict[str, Caller] = {}  # by route
 
     @property
@@ -62,14 +65,21 @@ class NativeGate:
             rights.report(f"only nodes may send {type(message).__name__} to the actor {actor!r:.40}")
             return Verdict()
         try:
-            return rule(message, rights)
+            verdict = rule(message, rights)
         except NotAllowed as refusal:
             return Verdict(answer=Denied(getattr(message, "id", 0), refusal.error, refusal.reason))
+        return throttled(verdict, rights, self._meter) if rights.image.security.quotas else verdict
 
     def answer_for(self, route: str, answer: Message) -> Message | None:
         """Return what leaves of an actor's answer to this route, or None."""
         caller = self._callers.get(route)
-        return answer if caller is None else filtered(answer, Rights(self.image, *caller, self._refusals))
+        if caller is None:
+            return answer
+        rights = Rights(self.image, *caller, self._refusals)
+        visible = filtered(answer, rights)
+        if rights.image.security.quotas:
+            count_read(visible, rights, self._meter)
+        return visible
 
     def route_gone(self, route: str) -> None:
         """The connection has closed. Its route is never used again, so later answers reach nobody."""

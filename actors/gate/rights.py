@@ -4,18 +4,12 @@ from __future__ import annotations
 
 from ..access_refusals import AccessRefusals
 from ..errors import ErrorCode
-from ..messages.acls import CLUSTER, Operation, ResourceType, resource_in_words
+from ..messages.acls import AUTHORIZATION_ERRORS, CLUSTER, Operation, ResourceType, resource_in_words
 from ..messages.envelope import TopicId
 from ..metadata.authorizer import Identity
 from ..metadata.image import MetadataImage
 
 NO_USER = "the key of this client belongs to no user any more: export a new access file"
-
-_ERRORS = {
-    ResourceType.TOPIC: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    ResourceType.GROUP: ErrorCode.GROUP_AUTHORIZATION_FAILED,
-    ResourceType.TRANSACTIONAL_ID: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-}
 
 
 class NotAllowed(Exception):
@@ -67,7 +61,7 @@ class Rights:
         known = named or self.may(Operation.DESCRIBE, kind, name)
         resource = resource_in_words(kind, name) if known else "this topic"
         reason = f"{self.identity.principal} may not {operation.name} {resource}: `barnabas acl explain` says why"
-        raise NotAllowed(_ERRORS.get(kind, ErrorCode.CLUSTER_AUTHORIZATION_FAILED), reason)
+        raise NotAllowed(AUTHORIZATION_ERRORS[kind], reason)
 
     def need_on_cluster(self, operation: Operation) -> None:
         self.need(operation, ResourceType.CLUSTER, CLUSTER)

@@ -2,6 +2,7 @@
 
 from enum import IntEnum
 
+from ..errors import ErrorCode
 from .envelope import Part
 
 WILDCARD = "*"  # in place of a host, or of the name of a literal resource
@@ -48,6 +49,14 @@ class Permission(IntEnum):
     ANY = 1  # only in filters
     DENY = 2
     ALLOW = 3
+
+
+AUTHORIZATION_ERRORS = {
+    ResourceType.TOPIC: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    ResourceType.GROUP: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+    ResourceType.CLUSTER: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+    ResourceType.TRANSACTIONAL_ID: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+}
 
 
 def resource_in_words(kind: ResourceType, name: str) -> str:

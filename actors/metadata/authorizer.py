@@ -13,7 +13,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
 from ..messages.acls import (
@@ -96,8 +96,8 @@ def _covers(acl: Acl, operation: Operation) -> bool:
 def _is_at(acl: Acl, host: str) -> bool:
     if acl.host in (WILDCARD, host):
         return True
-    try:  # Java writes 0:0:0:0:0:0:0:1 for ::1
-        return ":" in host and ip_address(acl.host) == ip_address(host)
+    try:  # the ACL may have a network, and Java writes 0:0:0:0:0:0:0:1 for ::1
+        return (":" in host or "/" in acl.host) and ip_address(host) in ip_network(acl.host, strict=False)
     except ValueError:
         return False
 

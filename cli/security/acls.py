@@ -40,7 +40,7 @@ def register(commands: Commands) -> None:
         verb.add_argument("--producer", action="store_true", help="write, describe and create the topic")
         verb.add_argument("--consumer", action="store_true", help="read and describe the topic, and read the group")
         verb.add_argument("--prefixed", action="store_true", help="all names that begin with the given one")
-        verb.add_argument("--host", metavar="ADDRESS", help="only for clients with this IP address")
+        verb.add_argument("--host", metavar="ADDRESS", help="only for clients with this IP address, or in this network")
         verb.add_argument("--deny", action="store_true", help="deny the operations; a denial always wins")
     add.set_defaults(run=run_add)
     remove.set_defaults(run=run_remove)

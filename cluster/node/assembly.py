@@ -21,6 +21,7 @@ from ...actors.metadata.broker_config_table import TABLE
 from ...actors.node import Node
 from ...actors.quorum.raft import RaftConfig
 from ...actors.quorum.voters import Voter, VoterSet
+from ...actors.quota_meter import QuotaMeter
 from ...actors.time_keeper import TimeKeeper
 from ...storage.disk.interface import Disk
 from ...transport.kafka.limits import Limits
@@ -104,6 +105,7 @@ def kafka_listener(
     log: Callable[[str], None],
     descriptors: int,
     refusals: AccessRefusals,
+    meter: QuotaMeter,
 ) -> SocketListener | ListenerGroup | None:
     """Create the listener for Kafka clients of an assembled node, or return None if the node does not serve them.
     Its connections may take so many `descriptors`.
@@ -139,7 +141,7 @@ def kafka_listener(
         for each in formatted.listeners_of(node)
     ]
     for listener in listeners:
-        listener.state.access_refusals = refusals
+        listener.state.access_refusals, listener.state.quota_meter = refusals, meter
     if allowed(formatted):
         from ...transport.kafka.faults.interceptor import Interceptor
         from ...transport.kafka.faults.request_log import RequestLog

@@ -12,6 +12,7 @@ from ...actors.event_feed import REMEMBERED, EventLogged
 from ...actors.events.controller import BrokerUnfencedEvent
 from ...actors.kernel import Address, Event, address
 from ...actors.node import Node
+from ...actors.quota_meter import QuotaMeter
 from ...storage.disk.descriptors import descriptor_budget
 from ...storage.disk.flush import System
 from ...storage.disk.real import RealDisk
@@ -106,6 +107,7 @@ def opened_node(
             note(address(made.endpoint, "node"), event)
 
         refusals = AccessRefusals(refused, lambda: monotonic_ns() / 1e9)
+        meter = QuotaMeter(lambda: monotonic_ns() / 1e9)
         config = formatted.config
         place = node_endpoints(config, node)
         added_brokers = AddedBrokers(place.watch)
@@ -113,14 +115,14 @@ def opened_node(
         if config.cluster.secure:
             from .secure_node import secure_node
 
-            keys, doorkeeper = secure_node(formatted, directory, made, refusals)
+            keys, doorkeeper = secure_node(formatted, directory, made, refusals, meter)
         node_loop = NodeLoop(
             made,
             bind=place.bind,
             broadcast=place.broadcast,
             subscribe=place.subscribe,
             topics={"M": BROKER},
-            listener=kafka_listener(formatted, node_id, made, log, budget.connections, refusals),
+            listener=kafka_listener(formatted, node_id, made, log, budget.connections, refusals, meter),
             watch=place.watch,
             insecure=config.cluster.insecure,
             keys=keys,

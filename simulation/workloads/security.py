@@ -29,6 +29,7 @@ from ...actors.messages.security import AlterUser, CreateAcls, DeleteAcls
 from ...actors.metadata.authorizer import ANONYMOUS, AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
 from ...actors.metadata.image import MetadataImage
 from ...actors.node import Node
+from ...actors.quota_meter import QuotaMeter
 from ..state_views import images_of
 from ..swarm import Shape
 from ..workload import Command, Settings, Workload
@@ -143,7 +144,8 @@ class SecurityWorkload(Workload):
 
     def intrude(self, host: Host, node: Node, forged: Envelope) -> None:
         """Deliver a message of the intruder, and complain if it reaches an actor."""
-        node.gate = node.gate or NativeGate(node.actors, AccessRefusals(lambda event: None, lambda: 0.0))
+        if node.gate is None:
+            node.gate = NativeGate(node.actors, AccessRefusals(lambda event: None, float), QuotaMeter(float))
         kind, ran, node.ran = type(forged.body).__name__, node.ran, set()
         node.deliver(forged, "@intruder#0", *self.world.times(host), INTRUDER)
         if node.ran:

@@ -35,7 +35,7 @@ from ..wrong_port import Redirection, is_zeromq_greeting
 from .api_keys import APIS
 from .client_session import ClientSession
 from .codec import HEADER_LEAST
-from .event_loop import Transport
+from .event_loop import Cancellable, Transport
 from .limits import LARGE, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD
 from .listener_state import ListenerState
 from .memory_budget import MemoryBudget
@@ -75,6 +75,7 @@ class Connection:
         "_least",
         "_length",
         "_most",
+        "_muted",
         "_paused",
         "_redirection",
         "_start",
@@ -104,6 +105,7 @@ class Connection:
         self.session = session
         self._state, self._budget, self._table = state, state.budget, table
         self.active = state.now  # the last time at which bytes moved
+        self._muted: Cancellable | None = None  # ends a pause for a quota; None: there is no pause
         # Receiving.
         self._least, self._most = HEADER_LEAST, state.limits.socket_request_max_bytes  # the lengths of a frame
         self._start = b""  # the first bytes of a frame, while it has no buffer
@@ -142,6 +144,7 @@ class Connection:
         self._unwritten_parts.clear()
         self.replies, self.unsent = [], 0
         self._block(0)
+        self.mute(0)
         self._table.lost(self)
         if self.session.login is not None:
             self.session.login.lost()
@@ -296,7 +299,7 @@ class Connection:
 
     def may_begin(self) -> bool:
         """Whether the next request may begin now."""
-        if not self.frames or self.blocked or self.unsent > WRITE_AHEAD:
+        if not self.frames or self.blocked or self.unsent > WRITE_AHEAD or self._muted is not None:
             return False
         if not self.exchanges:
             return True
@@ -418,6 +421,20 @@ class Connection:
             del before.starved[self]
             budget.starved[self] = None
         before.resume_starved()
+
+    def mute(self, ms: int) -> None:
+        """Begin no request for this time, because the client is over a quota. The last requests of a connection
+        that has ended do not wait.
+        """
+        if self._muted is not None:
+            self._muted.cancel()
+        later = self._state.scheduler.call_later
+        self._muted = None if self.lost else later(ms / 1000, lambda: self._table.guarded(self, self._unmute))
+
+    def _unmute(self) -> None:
+        self._muted = None
+        self.active = self._state.scheduler.time()
+        self.more()
 
     def _block(self, size: int) -> None:
         self._budget.unread_bytes += size - self.blocked

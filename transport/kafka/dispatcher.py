@@ -28,6 +28,7 @@ from .listener_state import ListenerState
 from .request_context import BROKER, Rejected, RequestContext, Unfinished
 from .short_produce import ShortProduce, short_produce
 from .supported_apis import SERVED_VERSIONS, SINCE_LEVEL, handler_of, waits_for_level
+from .throttle import limits_of, throttled
 from .wire import Malformed
 
 if TYPE_CHECKING:  # only clusters that allow faults load it
@@ -124,12 +125,16 @@ class Dispatcher:
             if not self._admit(connection, frame):
                 return "a request that is not handled"
             self._number += 1
-            if self.interceptor is None and (short := short_produce(self, connection.session, self._number, frame)):
+            session, image = connection.session, self.state.view.image
+            short = short_produce(self, session, self._number, frame) if self.interceptor is None else None
+            if short and not (image.security.quotas and limits_of(image, session, short.header.client)):
                 connection.exchanges.append(short)
                 connection.messages.append((short, BROKER, short.message))
                 return "Produce"
             header, reader = read_header(frame)
-            run = handler_of(header, guarded=self.state.view.image.authorizer is not None)
+            run = handler_of(header, guarded=image.authorizer is not None)
+            if image.security.quotas:
+                run = throttled(run, len(frame), connection.mute)
             request = read_request(header, reader)
         except Malformed as error:
             self._refuse(connection, "malformed", str(error))

@@ -76,7 +76,12 @@ class KafkaListener:
         """Do one piece of work, with at most one input for the node. Returns its name."""
         state = self.state
         state.now = state.scheduler.time()
-        return self.dispatcher.step(node, now, wall)
+        if not state.view.image.security.quotas:
+            return self.dispatcher.step(node, now, wall)
+        session, began = self.connections.turns[0].session, state.quota_meter.clock()
+        what = self.dispatcher.step(node, now, wall)
+        session.busy_s += state.quota_meter.clock() - began
+        return what
 
     def reply(self, to: str, envelope: Envelope) -> None:
         """Take the answer of an actor to a request."""

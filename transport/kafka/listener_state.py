@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ...actors.access_refusals import AccessRefusals
+from ...actors.quota_meter import QuotaMeter
 from .event_loop import Scheduler
 from .failed_brokers import FailedBrokers
 from .limits import SCRATCH, Limits, ListenerCounters
@@ -34,5 +35,6 @@ class ListenerState:
         self.refusals = RefusalLog(log)
         # A real node replaces this with its own, which writes events too.
         self.access_refusals = AccessRefusals(lambda event: log(f"{event.sentence()}: {event.cause}"), lambda: self.now)
+        self.quota_meter = QuotaMeter(lambda: self.now)  # a real node replaces it too
         self.refused = view.overtaking_guard.without_topic
         self.scratch = memoryview(bytearray(SCRATCH))  # the read buffer of all connections, used only during a callback

@@ -30,6 +30,7 @@ from barnabas.actors.messages.leadership import FetchLeadership
 from barnabas.actors.messages.metrics import Measure
 from barnabas.actors.messages.produce import GiveProducerId, Produce, ProduceBatch
 from barnabas.actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
+from barnabas.actors.quota_meter import QuotaMeter
 from barnabas.client import acls_for
 from barnabas.storage.records.batch import Record, encode_batch
 from support.worlds.cluster_world import NODES, Cluster
@@ -48,7 +49,8 @@ class Guarded(Cluster):
         self.begin().produced(2)
         for name in NODES:
             node = self.world.hosts[name].node
-            node.gate = NativeGate(node.actors, AccessRefusals(self.refusals.append, lambda: next(IDS) * 60.0))
+            refusals = AccessRefusals(self.refusals.append, lambda: next(IDS) * 60.0)
+            node.gate = NativeGate(node.actors, refusals, QuotaMeter(lambda: self.world.now / 1e6))
         self.orders = Partition(self.image.topic("orders").id, 0)
         self.change(security.AlterUser(0, ME, "ann", key=ANN.key), security.AlterUser(0, ME, "root", key=ROOT.key))
         self.send(FindCoordinator(0, CoordinatorKind.GROUP, ["billing"]), ROOT, 1_000)
@@ -247,3 +249,18 @@ def test_the_records_of_a_user_are_scanned(cluster):
     answers = cluster.send(Produce(0, 1, 100, [ProduceBatch(cluster.orders, -1, Payload(bytes(batch)))]), ROOT)
     assert ErrorCode.INVALID_RECORD in {answer.batches[0].error for answer in answers}
     assert cluster.state() == before
+
+
+def test_a_user_over_its_quota_is_asked_to_try_again(cluster):
+    cluster.allow(["read", "write"], topic="orders")
+    rates = {"producer_byte_rate": 10_000.0, "consumer_byte_rate": 10_000.0}
+    cluster.change(security.AlterQuota(0, ME, security.QuotaEntity("ann"), rates))
+    write = Produce(0, 1, 100, [ProduceBatch(cluster.orders, -1, Payload(encode_batch([Record(None, bytes(4_900))])))])
+    read = Consume(0, 0, 1, 1 << 20, [ConsumePartition(cluster.orders, -1, 2, 1 << 20)])
+    written = sum(not one.batches[0].error for _ in range(100) for one in cluster.send(write))
+    assert written in range(12, 15), "5 s at the rate, a full bucket, and one batch of debt"
+    served = sum(len(one.partitions[0].records or ()) for _ in range(100) for one in cluster.send(read))
+    assert 55_000 < served < 75_000
+    for _ in range(5):
+        cluster.send(replace(write, acks=0), wait_ms=1)
+    assert cluster.replica(cluster.leader()).log.end == 2 + written + 5, "a write without an answer is never refused"

@@ -117,6 +117,14 @@ def test_an_ipv6_address_matches_in_javas_spelling():
     assert not authorizer.allows(Identity("User:ann", "::2"), Operation.READ, TOPIC, "t")
 
 
+def test_a_network_matches_its_addresses():
+    authorizer = authorizer_of(acls_for("ann", "read", topic="t", host="10.0.0.0/8"))
+    hosts = ("10.9.0.1", "11.0.0.1", "::1", "")
+    assert [host for host in hosts if authorizer.allows(Identity("User:ann", host), Operation.READ, TOPIC, "t")] == [
+        "10.9.0.1"
+    ]
+
+
 @pytest.mark.parametrize(
     ("acls", "why"),
     [

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ....actors.errors import ErrorCode
-from ....actors.messages.acls import CLUSTER, Operation, ResourceType, resource_in_words
+from ....actors.messages.acls import AUTHORIZATION_ERRORS, CLUSTER, Operation, ResourceType, resource_in_words
 from ....actors.messages.coordinators import CoordinatorKind
 from ..apis import classic_groups, config_resources, coordinators, fetch, group_offsets
 from ..entries.layouts import key_of
@@ -33,12 +33,6 @@ Check = Callable[[Any, Any, RequestContext], Refusal | None]
 
 TOPIC, GROUP, TRANSACTIONAL_ID = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID
 
-_ERRORS = {
-    TOPIC: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    GROUP: ErrorCode.GROUP_AUTHORIZATION_FAILED,
-    ResourceType.CLUSTER: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-    TRANSACTIONAL_ID: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-}
 # The gate refuses an unknown id itself, because the topic may appear before the handler looks for it.
 _UNKNOWN_ID = Refusal(ErrorCode.UNKNOWN_TOPIC_ID, "There is no such topic.")
 
@@ -50,7 +44,9 @@ def need(
     if context.authorize(operation, kind, name):
         return None
     resource = resource_in_words(kind, name) if named else "this topic"
-    return Refusal(_ERRORS[kind], f"{context.session.identity.principal:.300} may not {operation.name} {resource}.")
+    return Refusal(
+        AUTHORIZATION_ERRORS[kind], f"{context.session.identity.principal:.300} may not {operation.name} {resource}."
+    )
 
 
 def on_cluster(operation: Operation) -> Check:
@@ -108,7 +104,7 @@ def fetched_topic(entry: FetchTopic, request: FetchRequest, context: RequestCont
     follower = (request.replica_id if request.replica_state is None else request.replica_state.replica_id) >= 0
     if follower:
         refusal = need(context, Operation.CLUSTER_ACTION, ResourceType.CLUSTER)
-        return refusal and refusal._replace(error=_ERRORS[TOPIC])
+        return refusal and refusal._replace(error=AUTHORIZATION_ERRORS[TOPIC])
     if by_id:
         topic = context.view.topic_by_uuid(entry.topic_id)
         if topic is None:
