@@ -156,7 +156,7 @@ class Convergence:
             if state.leader < 0 or set(state.isr) != set(living):
                 return False
             copies = [run.copies.member(number, partition) for number in living]
-            if any(copy is None or copy.log is None for copy in copies):
+            if any(copy is None or (copy.log is None and not copy.blind) for copy in copies):
                 return False
             if not agree(partition, {self._ends(copy) for copy in copies if copy is not None}):
                 return False
