@@ -52,13 +52,13 @@ _hints = cache(get_type_hints)
 class AclCluster(KafkaCluster):
     """`root` is a client of a super user, and `refusals` has the causes of the refusals."""
 
-    def __init__(self) -> None:
+    def __init__(self, level: int = 2) -> None:
         super().__init__(shape=ONE_NODE)
         self.machines.static_configs |= WITH_AUTHORIZER
         self.machines.start()
         self.refusals: list[str] = []
         self.serve()
-        raised = self.root.ask(self.request("UpdateFeatures", "", feature="barnabas.level", max_version_level=2))
+        raised = self.root.ask(self.request("UpdateFeatures", "", feature="barnabas.level", max_version_level=level))
         assert not raised.error_code, raised
 
     def serve(self) -> None:

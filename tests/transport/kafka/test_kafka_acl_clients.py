@@ -11,7 +11,7 @@ from barnabas.actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER
 from barnabas.client.acls import acls_for
 from barnabas.transport.kafka.messages import alter_client_quotas as quotas
 from barnabas.transport.kafka.messages.describe_client_quotas import DescribeClientQuotasRequest
-from support.kafka_client import KafkaClient
+from support.kafka_client import KafkaClient, batch, produce_request
 from support.kafka_stand_in import soon
 
 confluent = pytest.importorskip("confluent_kafka")
@@ -25,7 +25,13 @@ TIMEOUT_S = 60
 @pytest.fixture(scope="module")
 def cluster():
     """Clients may describe the topic `wages`, and administer the security of the cluster."""
-    with Cluster(1, isolation="thread", topics=["wages"], broker_configs={AUTHORIZER: STANDARD_AUTHORIZER}) as cluster:
+    with Cluster(
+        1,
+        isolation="thread",
+        faults="allowed",
+        topics=["wages", "other"],
+        broker_configs={AUTHORIZER: STANDARD_AUTHORIZER},
+    ) as cluster:
         own = acls_for("ANONYMOUS", ["alter", "alter_configs"], cluster=True)
         cluster.admin().create_acls(own + acls_for("ANONYMOUS", "describe", topic="wages"))
         cluster.admin().create_acls(acls_for("ANONYMOUS", "write", topic="other"))
@@ -70,6 +76,16 @@ def test_kafka_python_names_a_missing_acl(cluster):
             producer.send("wages", b"1").get(TIMEOUT_S)
     finally:
         producer.close(timeout=TIMEOUT_S)
+
+
+def test_a_protocol_fault_and_a_missing_acl_each_refuse_their_topic(cluster):
+    request = produce_request("wages", batch(b"1"))
+    request.topic_data += produce_request("other", batch(b"1")).topic_data
+    cluster.faults.error("Produce", "NOT_ENOUGH_REPLICAS", topic="other", count=1)
+    with KafkaClient(cluster.kafka) as client:
+        for error in (19, 0):
+            answers = {topic.name: topic.partition_responses[0].error_code for topic in client.ask(request).responses}
+            assert answers == {"wages": 29, "other": error}
 
 
 def test_librdkafka_manages_acls_and_users(cluster):

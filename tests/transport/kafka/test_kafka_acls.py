@@ -151,6 +151,13 @@ def test_a_group_that_is_named_twice_gets_its_refusals_in_each_answer(cluster):
     assert [error_codes(group) for group in cluster.connect_as("ada").ask(request).groups] == [[0, NO_TOPIC]] * 2
 
 
+def test_changes_below_their_cluster_level_are_refused_with_the_command_that_raises_it():
+    cluster = AclCluster(level=1)
+    for api in ("CreateAcls", "DeleteAcls", "AlterUserScramCredentials", "AlterClientQuotas"):
+        answer = cluster.root.ask(cluster.request(api, "eve"))
+        assert error_codes(answer) == [ErrorCode.UNSUPPORTED_VERSION] and "upgrade" in repr(answer)
+
+
 # --- Lists and masks
 
 

@@ -27,7 +27,9 @@ def replace_handler(monkeypatch):
 
     def replace(run):
         monkeypatch.setattr(
-            dispatcher, "handler_of", lambda header: run if header.api.name == "InitProducerId" else usual(header)
+            dispatcher,
+            "handler_of",
+            lambda header, guarded: run if header.api.name == "InitProducerId" else usual(header),
         )
 
     return replace
@@ -93,7 +95,7 @@ def test_answers_that_arrive_while_a_handler_yields_are_kept_in_order(cluster, r
 def test_no_produce_request_overtakes_one_that_yields(cluster, monkeypatch):
     usual = dispatcher.handler_of
 
-    def yielding(header):
+    def yielding(header, guarded):
         async def run(request, context):
             await yields(context, [])
             return await usual(header)(request, context)
