@@ -63,7 +63,7 @@ def _refuse_more(what: str, count: int, most: int) -> None:
 
 def _need_level(image: MetadataImage) -> None:
     if image.level < UserChanged.since_level:
-        reason = f"Users, ACLs and quotas need cluster level {UserChanged.since_level}: run `barnabas upgrade`."
+        reason = f"Users, ACLs and quotas need cluster level {UserChanged.since_level}: run `barnabas cluster upgrade`."
         raise AdminRequestRefused(ErrorCode.UNSUPPORTED_VERSION, reason)
 
 

@@ -155,7 +155,7 @@ def test_changes_below_their_cluster_level_are_refused_with_the_command_that_rai
     cluster = AclCluster(level=1)
     for api in ("CreateAcls", "DeleteAcls", "AlterUserScramCredentials", "AlterClientQuotas"):
         answer = cluster.root.ask(cluster.request(api, "eve"))
-        assert error_codes(answer) == [ErrorCode.UNSUPPORTED_VERSION] and "upgrade" in repr(answer)
+        assert error_codes(answer) == [ErrorCode.UNSUPPORTED_VERSION] and "barnabas cluster upgrade" in repr(answer)
 
 
 # --- Lists and masks
