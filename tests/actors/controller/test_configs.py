@@ -276,7 +276,7 @@ def test_a_config_that_the_last_release_lacks_is_stored_only_from_level_2() -> N
     [
         ("set ssl.keystore.password hunter2", "is refused: certificates and keys"),
         ("set listener.name.a.ssl.key.password hunter2", "is refused"),
-        ("set authorizer.class.name hunter2", "is refused: there is no authorizer"),
+        ("set authorizer.class.name hunter2", "is read from the cluster file"),
         ("set log.retention.hours 1", "is read from the cluster file"),
         ("set log.dirs /data", "is read from the cluster file"),
     ],

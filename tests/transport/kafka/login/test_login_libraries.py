@@ -12,8 +12,7 @@ from support.logins import LIBRARIES, Credentials, log_in, over_tls
 from support.real_clusters import eventually
 
 PASSWORD, STATIC_PASSWORD, KEY_PASSWORD = "pässwörd²-of-alice", "password-of-bob", "password-of-the-key"
-LONG_WAYS = ["PLAIN", "static", "SCRAM-SHA-256", "OAUTHBEARER", "certificate"]
-WAYS = ["SCRAM-SHA-512", *(pytest.param(way, marks=pytest.mark.long) for way in LONG_WAYS)]
+WAYS = ["SCRAM-SHA-512", pytest.param("static", marks=pytest.mark.long)]  # test_login_secure_cluster.py has all others
 
 pytestmark = pytest.mark.xdist_group("login libraries")
 
@@ -41,9 +40,7 @@ def credentials(place, way):
         return Credentials(servers["SSL"], ca, certificate=place.authority.issue("CN=carol"))
     if way == "static":
         return Credentials(servers["SASL_SSL"], ca, "PLAIN", "bob", STATIC_PASSWORD)
-    return Credentials(
-        servers["SASL_SSL"], ca, way, "alice", place.issuer.token() if way == "OAUTHBEARER" else PASSWORD
-    )
+    return Credentials(servers["SASL_SSL"], ca, way, "alice", PASSWORD)
 
 
 def events(place):
