@@ -18,7 +18,7 @@ from barnabas.transport.kafka.supported_apis import SERVED
 from support.kafka_client import batch, error_codes, values
 from support.worlds.acl_world import VALUES, AclCluster
 
-PRINCIPALS = runpy.run_path(str(Path(__file__).resolve().parents[3] / "tools/kafka_conformance/principals.py"))
+PRINCIPALS = runpy.run_path(str(Path(__file__).resolve().parents[4] / "tools/kafka_conformance/principals.py"))
 NEEDED = PRINCIPALS["NEEDED"]
 LOGIN = {"SaslHandshake", "SaslAuthenticate"}
 NO_TOPIC, NO_GROUP, NO_CLUSTER = DENIED = (29, 30, 31)
