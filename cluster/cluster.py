@@ -40,7 +40,7 @@ from .config.overrides import (
     with_secure,
     with_topics,
 )
-from .config.settings import Faults, Like, LinkKind
+from .config.settings import Faults, Library, Like, LinkKind, Mechanism
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.own_secrets import own_access
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
@@ -142,6 +142,7 @@ class Cluster:
         self._admin: Admin | None = None
         self._admin_forks = 0  # tells the process that created `_admin`: a forked child needs its own
         self._origin: Snapshot | None = None  # None: this cluster is not a fork
+        self._passwords: dict[str, str] = {}  # of the users that `client_config` has created
 
     # --- Start and stop ---
 
@@ -241,7 +242,7 @@ class Cluster:
         self._heal_and_resume()
         await_in_sync(self._own_admin())
         await_committed(self._own_admin())
-        snapshot = Snapshot(self.formatted, self._isolation)
+        snapshot = Snapshot(self.formatted, self._isolation, self._passwords)
         self._close_admin()
         self._running_backend().stop(STOP_PATIENCE)
         try:
@@ -268,6 +269,7 @@ class Cluster:
             self.kill(node)
         forget_control(self.directory)
         load_into(self.formatted, snapshot)
+        self._passwords = dict(snapshot.passwords)
         if self._data is not None:
             os.sync()  # the checkpoints among the copies say that the records are on disk
         self._start_copy()
@@ -280,6 +282,7 @@ class Cluster:
         check_usable(snapshot)
         fork = cls(config=fork_config(snapshot), isolation=snapshot.isolation if isolation is None else isolation)
         fork._origin = snapshot
+        fork._passwords |= snapshot.passwords
         return fork.start()
 
     def _heal_and_resume(self) -> None:
@@ -353,6 +356,40 @@ class Cluster:
         return [node.id for node in self.formatted.config.nodes]
 
     # --- Clients and topics ---
+
+    def client_config(
+        self,
+        client: Library,
+        user: str | None = None,
+        *,
+        listener: str | None = None,
+        mechanism: Mechanism | None = None,
+        password: str | None = None,
+        ca: str | PathLike[str] | None = None,
+    ) -> dict[str, Any]:
+        """Return the settings for the producer, the consumer and the admin client of a Kafka library.
+
+        Without `listener`, they are for the first listener with a login by password, else with TLS, else the first.
+        The default `user` is the first one: "admin", or without `secure` the first static user of the listener. A user
+        that does not exist is created without ACLs, with `password` or a random one that this object remembers. For
+        any other user the call raises ClusterRefused, unless it gets the `password`.
+
+        The client trusts the authority in the PEM file `ca`, or else one in the files of the listener. The caller
+        adds a client certificate, or the token for OAUTHBEARER.
+        """
+        from .launch.client_configs import client_config
+
+        return client_config(
+            self.formatted,
+            self._own_admin,
+            self._passwords,
+            client,
+            user,
+            listener=listener,
+            mechanism=mechanism,
+            password=password,
+            ca=ca,
+        )
 
     def admin(self) -> Admin:
         """Create an admin client. The caller closes it."""

@@ -41,8 +41,9 @@ class Snapshot:
     It outlives its cluster. Its files are removed at `close`, or when the program no longer has it.
     """
 
-    def __init__(self, source: FormattedCluster, isolation: Isolation) -> None:
+    def __init__(self, source: FormattedCluster, isolation: Isolation, passwords: dict[str, str] | None = None) -> None:
         self.source = source
+        self.passwords = dict(passwords or {})  # of the users that `Cluster.client_config` has created
         self.nodes = [node.id for node in source.config.nodes]
         self.isolation = isolation
         self.directory = Path(tempfile.mkdtemp(prefix="barnabas-snapshot-"))

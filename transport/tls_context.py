@@ -6,10 +6,12 @@ contexts.current()                          # for each new connection
 
 from __future__ import annotations
 
+import re
 import shlex
 import ssl
 import tempfile
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -18,6 +20,7 @@ from .changing_files import Reloaded, UnusableFile, content_of
 from .pem import is_pem_text, normal_pem
 
 _JAVA_STORES = (b"\xfe\xed\xfe\xed", b"\xce\xce\xce\xce")  # the first bytes of JKS and JCEKS
+_NO_ISSUER = (2, 20, 21)  # the codes of OpenSSL for a chain that ends before its root
 _VERIFY = {"none": ssl.CERT_NONE, "requested": ssl.CERT_OPTIONAL, "required": ssl.CERT_REQUIRED}
 
 
@@ -45,6 +48,31 @@ def server_contexts(settings: TlsSettings, server: str, log: Callable[[str], Non
     """Return the contexts of the server with this description. Raises UnusableFile."""
     paths = [each for each in (settings.certificate, settings.key, settings.ca) if each and not is_pem_text(each)]
     return Reloaded(f"certificates of {server}", [*paths, *settings.password_files], lambda: _context(settings), log)
+
+
+def certificates_in(settings: TlsSettings) -> str:
+    """Return the certificates of `certificate` and `ca` in PEM, without keys. Raises UnusableFile."""
+    text = _pem(settings.certificate, settings.key_password())
+    if settings.ca is not None:
+        text += _pem(settings.ca, settings.ca_password())
+    blocks = re.findall(rb"-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----", text)
+    return "".join(f"{block.decode('ascii', 'ignore')}\n" for block in blocks)
+
+
+def leads_to_root(settings: TlsSettings, trusted: str) -> bool:
+    """Whether a client with these certificates in PEM trusts the server, whatever its name. Raises UnusableFile."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.load_verify_locations(cadata=trusted)
+    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client, server = context.wrap_bio(down, up), _context(settings).wrap_bio(up, down, server_side=True)
+    try:
+        for side in (client, server, client):
+            with suppress(ssl.SSLWantReadError):
+                side.do_handshake()
+    except ssl.SSLCertVerificationError as error:
+        return error.verify_code not in _NO_ISSUER
+    return True
 
 
 def _context(settings: TlsSettings) -> ssl.SSLContext:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ...client.user_text import expand_home
 from ...transport.pem import is_pem_text
 from .addresses import parse_address
-from .settings import ClusterConfig, Listener, NodeConfig, SecurityProtocol
+from .settings import ClusterConfig, Listener, Mechanism, NodeConfig, SecurityProtocol
 
 PASSWORD_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 MECHANISMS = "sasl.enabled.mechanisms"
@@ -48,6 +48,11 @@ def with_defaults(listener: Listener, configs: Mapping[str, str]) -> Listener:
         issuer=listener.issuer or configs.get("sasl.oauthbearer.expected.issuer"),
         reauth_ms=reauth_ms if listener.reauth_ms is None else listener.reauth_ms,
     )
+
+
+def preferred_mechanism(listener: Listener) -> Mechanism:
+    """Return the mechanism for a user of the cluster, at a listener with SASL that has its defaults."""
+    return min(listener.mechanisms, key=("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER").index)
 
 
 def listed_in(configs: Mapping[str, str], name: str) -> tuple[str, ...]:

@@ -92,6 +92,15 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         return listeners_of(self.config, node)
 
     @property
+    def kafka_listeners(self) -> dict[str, Listener]:
+        """The listeners for Kafka clients by name, each as the first broker with this name has it."""
+        found: dict[str, Listener] = {}
+        for node in self.config.brokers:
+            for listener in self.listeners_of(node):
+                found.setdefault(listener.name, listener)
+        return found
+
+    @property
     def bootstrap_servers(self) -> dict[str, str]:
         """The bootstrap servers for Kafka clients, by the name of each listener."""
         places: dict[str, list[str]] = {}

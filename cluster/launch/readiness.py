@@ -16,6 +16,7 @@ from ..directory.layout import ClusterRefused
 
 PATIENCE = 60.0  # seconds
 FAILOVER_PATIENCE = 10.0
+ANSWER_PATIENCE = 5.0
 
 
 def wait_until(condition: Callable[[], bool], otherwise: str, patience: float = PATIENCE) -> None:
@@ -41,6 +42,20 @@ def await_committed(admin: Admin) -> None:
 
 def _committed(admin: Admin, broker: int, ends: dict[Partition, int]) -> bool:
     return all(log.hw >= min(log.end, ends[log.partition]) for log in admin.describe_logs(broker, list(ends)))
+
+
+def await_user(admin: Admin, name: str) -> None:
+    """Wait until each broker knows a new user: some clients give up after one refused login. A broker that does not
+    answer is left out.
+    """
+
+    def knows(broker: int) -> bool:
+        return any(user.name == name for user in admin._list_users(ANSWER_PATIENCE, broker).wait())
+
+    for broker in admin.describe_cluster().brokers:
+        if not broker.fenced:
+            with suppress(BarnabasError, ClusterRefused):
+                wait_until(partial(knows, broker.broker), "a broker lacks the user", ANSWER_PATIENCE)
 
 
 def await_in_sync(admin: Admin) -> None:

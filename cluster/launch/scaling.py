@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from ...storage.identity import DirectoryIdentity
 from ..config.ports import free_addresses
-from ..config.settings import ClusterConfig, NodeConfig
+from ..config.settings import FREE_KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig
 from ..directory.formatting import check_directory, identity_in, make_identity, new_id
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import STOP_PATIENCE, living, terminate
@@ -25,7 +25,12 @@ from ..directory.securing import secure_directories
 def another(formatted: FormattedCluster, node_id: int | None = None, rack: str | None = None) -> NodeConfig:
     """Return the configuration of one more broker, on free ports of this machine."""
     taken = [node.id for node in formatted.config.nodes]
-    return NodeConfig(id=max(taken) + 1 if node_id is None else node_id, actors=("broker",), rack=rack)
+    model = formatted.config.brokers[0]  # the clients of a listener need it on each broker
+    listeners = tuple(replace(each, address=FREE_KAFKA_PORT, advertised="") for each in model.listeners)
+    node = NodeConfig(id=max(taken) + 1 if node_id is None else node_id, actors=("broker",), rack=rack)
+    return replace(
+        node, listeners=listeners, kafka=NO_KAFKA_PORT if listeners and not model.kafka_endpoint else node.kafka
+    )
 
 
 def newcomers(formatted: FormattedCluster, config: ClusterConfig) -> list[NodeConfig]:

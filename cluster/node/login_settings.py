@@ -26,10 +26,10 @@ def login_settings(config: ClusterConfig, listener: Listener, log: Callable[[str
     name = f"the listener {listener.name}"
     try:
         return LoginSettings(
-            contexts=server_contexts(_tls(config, listener), name, log) if listener.has_tls else None,
+            contexts=server_contexts(tls_settings(config, listener), name, log) if listener.has_tls else None,
             principal_rules=None if listener.principal_rules is None else PrincipalRules(listener.principal_rules),
             mechanisms=listener.mechanisms,
-            users=_users_in(listener.users_file) | listener.users,
+            users=static_users(listener),
             tokens=_tokens(config, listener, log) if "OAUTHBEARER" in listener.mechanisms else None,
             reauth_ms=listener.reauth_ms or 0,
             failure_delay_ms=int(_value(config, "connection.failed.authentication.delay.ms")),
@@ -39,11 +39,17 @@ def login_settings(config: ClusterConfig, listener: Listener, log: Callable[[str
         raise ClusterRefused(f"{name} cannot start: {error}.") from None
 
 
+def static_users(listener: Listener) -> dict[str, str]:
+    """Return the passwords of the listener's own users. Raises UnusableFile."""
+    return _users_in(listener.users_file) | listener.users
+
+
 def _value(config: ClusterConfig, name: str) -> str:
     return config.broker.given.get(name) or TABLE[name].default
 
 
-def _tls(config: ClusterConfig, listener: Listener) -> TlsSettings:
+def tls_settings(config: ClusterConfig, listener: Listener) -> TlsSettings:
+    """Return the certificates and keys of a listener with TLS."""
     return TlsSettings(
         certificate=listener.certificate or str(SecretFiles(Path(config.cluster.data)).server),
         key=listener.key,
