@@ -109,7 +109,15 @@ def contents(bootstrap: str, kafka: str) -> dict[str, Any]:
                 listing.group: {"kind": listing.kind, "offsets": committed(kafka, listing.group)}
                 for listing in admin.list_groups()
             },
+            "security": _security(admin),
         }
+
+
+def _security(admin: Admin) -> list[str]:
+    """Users, ACLs and quotas. Only examples with users have an authorizer."""
+    users = [f"{user.name}: {user.mechanisms}, {user.keys} keys" for user in admin.list_users()]
+    acls = [str(acl) for acl in admin.list_acls()] if users else []
+    return [*users, *acls, *(f"{quota.entity}: {quota.limits}" for quota in admin.list_quotas())]
 
 
 def leader_epochs(admin: Admin) -> dict[str, int]:

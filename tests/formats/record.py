@@ -25,6 +25,7 @@ from typing import Any
 
 from barnabas import Admin, Consumer, Producer
 from barnabas.cli.main import parser
+from barnabas.client import AclFilter, acls_for
 from formats import schemas
 from formats.example import DATA, ask, contents, leader_epochs, opened, produce_again, unpack
 from formats.public_names import command_lines, command_names, commands, event_names, python_names
@@ -46,6 +47,10 @@ retention_ms = -1
 
 [timing]
 broker_session_ms = 4000
+
+[broker]
+"authorizer.class.name" = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+"super.users" = "User:ANONYMOUS"
 """
 NODE = """
 [[node]]
@@ -126,7 +131,9 @@ def write_stopped(place: Home) -> dict[str, Any]:
     with opened(place, "cluster.toml") as where:
         bootstrap, kafka = where["bootstrap"], where["kafka"]
         with Admin(bootstrap) as admin:
+            write_user(admin, "in-the-snapshot")
             fill_the_metadata_log(admin)
+            write_user(admin, "Zoë")
             admin.create_topic("readings", 3, 3, {**FOR_EVER, "segment.bytes": "1500"})
             admin.create_topic("mail", 2, 3, FOR_EVER)
             admin.create_topic("journal", 1, 3, {**FOR_EVER, "segment.bytes": "600"})
@@ -150,6 +157,18 @@ def write_stopped(place: Home) -> dict[str, Any]:
                 "produced": produced,
                 "written": {"settings-0": written},
             }
+
+
+def write_user(admin: Admin, name: str) -> None:
+    """A user with a key, ACLs and a quota, and one that was deleted."""
+    for user in (name, "deleted"):
+        admin.create_user(user, "an example")
+        admin.create_acls(acls_for(user, ["read", "write"], topic="mail", group="re", prefixed=True))
+    admin.add_user_key(name, f"{len(name):040}")
+    admin.create_acls(acls_for(name, "all", cluster=True, host="10.0.0.0/8", deny=True))
+    admin.alter_quota({"producer_byte_rate": 1_000_000, "request_percentage": 12.5}, user=name, client_id="")
+    admin.delete_user("deleted")
+    admin.delete_acls([AclFilter(principal="User:deleted")])
 
 
 def fill_the_metadata_log(admin: Admin) -> None:

@@ -110,6 +110,7 @@ def compare(expected: dict[str, Any], found: dict[str, Any]) -> None:
     """All that was there is there. Configs may have been added; an election gives a partition a higher leader epoch."""
     for key in ("cluster_id", "racks", "groups"):
         assert found[key] == expected[key]
+    assert found["security"] == expected.get("security", [])
     older = [name for name, epoch in expected["leader_epochs"].items() if found["leader_epochs"][name] < epoch]
     assert older == []
     assert missing(expected["broker_configs"], found["broker_configs"]) == []
