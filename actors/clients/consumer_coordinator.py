@@ -192,10 +192,10 @@ class ConsumerCoordinator:
         ]
         named = {partition: self._name(partition) for partition in partitions}
         offsets = {partition: (command.offsets[at], "") for partition, at in named.items() if at in command.offsets}
-        if not offsets:
-            self.member.released(partitions, ctx)
-            return
-        self._commits.add(None, offsets, RELEASE_MS, ctx, partitions)
+        if offsets:
+            self._commits.add(None, offsets, RELEASE_MS, ctx, partitions)
+        else:
+            self._commits.release(partitions, ctx)
 
     def commit(self, command: CommitPositions, ctx: Context) -> None:
         """Commit the positions up to which the application has read."""

@@ -80,6 +80,16 @@ class OffsetCommitQueue:
         self._waiting.append(_Commit(token, offsets, Millis(ctx.now + timeout_ms), then))
         self.poll(ctx)
 
+    def release(self, partitions: Sequence[Partition], ctx: Context) -> None:
+        """Give partitions up without a last commit, but after the commits that wait for them. A later commit would
+        overwrite the offsets of their next owner.
+        """
+        last = next((each for each in reversed(self._waiting) if not each.offsets.keys().isdisjoint(partitions)), None)
+        if last is None:
+            self._member.released(partitions, ctx)
+        else:
+            last.release_after = [*last.release_after, *partitions]
+
     def drop(self, failure: Failure) -> None:
         """Fail all commits: the member has lost its partitions or is closing."""
         for commit in self._waiting:

@@ -11,6 +11,7 @@ from barnabas.actors.clients.commands import Failure
 from barnabas.actors.clients.coordinator_discovery import CoordinatorDiscovery
 from barnabas.actors.clients.group_member import ANSWER_MS, BRISK_MS, UNRELEASED_MS, GroupMember, MemberSettings
 from barnabas.actors.clients.leadership_cache import LeadershipCache
+from barnabas.actors.clients.offset_commits import OffsetCommitQueue
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Context, Timer
 from barnabas.actors.messages.coordinators import FindCoordinator
@@ -26,7 +27,7 @@ from barnabas.actors.messages.groups import (
     TopicPartitions,
 )
 from barnabas.actors.messages.leadership import BrokerPlace, Leadership, PartitionLeader
-from barnabas.actors.messages.offsets import CommitOffsets
+from barnabas.actors.messages.offsets import CommitOffsets, OffsetsCommitted
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from support.recording import Recording
 
@@ -168,6 +169,21 @@ def test_what_an_answer_lacks_is_given_up_first_and_told_when_it_is() -> None:
     while_it_lasts = scene.ctx.drain(GroupHeartbeat)
     assert all(beat.owned is None for beat in while_it_lasts)
     scene.member.released([P1], scene.ctx)
+    assert owned(scene.beat()) == [P0]
+
+
+def test_a_partition_is_given_up_after_the_commits_that_wait_for_it() -> None:
+    scene = Scene()
+    scene.answer(epoch=1, assigned=[P0], to=scene.joined(P0, P1, P2))
+    commits = OffsetCommitQueue(scene.member, scene.member.link, lambda place: ("t", place.index), print)
+    for offset in (5, 6):
+        commits.add(None, {P1: (offset, "")}, 9_000, scene.ctx)
+    for partition in (P1, P2):
+        commits.release([partition], scene.ctx)
+    for _ in range(2):
+        assert list(scene.member.owned) == [P0, P1]
+        [commit] = scene.ctx.drain(CommitOffsets)
+        commits.on_answer(OffsetsCommitted(commit.id, ErrorCode.NONE, ""), scene.ctx)
     assert owned(scene.beat()) == [P0]
 
 
