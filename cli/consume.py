@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from .common.arguments import Commands, WrongUsage, access_of, add_cluster, admin_of, positive, seconds, whole
-from .common.registry_options import add_registry
+from .common.registry_options import add_registry, registry_option
 from .common.templates import separator, template
 from .common.time_arguments import as_datetime, moment
 
@@ -92,8 +92,8 @@ def run_consume(arguments: argparse.Namespace) -> int:
                 raise WrongUsage(
                     f"--{name.replace('_', '-')} cannot be used with --group: each member reads only its own partitions"
                 )
-    if arguments.registry is not None and not arguments.decode:
-        raise WrongUsage("--registry needs --decode")
+    if (option := registry_option(arguments)) and not arguments.decode:
+        raise WrongUsage(f"{option} needs --decode")
     start, last = _start(arguments)
     line = _line(arguments)
     access = access_of(arguments)

@@ -21,7 +21,7 @@ from ..storage.limits import MAX_BATCH
 from .common.arguments import Commands, WrongUsage, access_of, add_cluster, positive, seconds, whole
 from .common.output import counted
 from .common.progress import ProgressLine
-from .common.registry_options import add_registry, subject_name
+from .common.registry_options import add_registry, registry_option, subject_name
 from .common.templates import separator
 from .common.time_arguments import as_datetime, moment
 
@@ -232,8 +232,8 @@ def run_produce(arguments: argparse.Namespace) -> int:
 def _check_schema_options(arguments: argparse.Namespace) -> None:
     if arguments.schema_version and not arguments.schema:
         raise WrongUsage("--schema-version needs --schema")
-    if arguments.registry is not None and not (arguments.schema or arguments.key_schema):
-        raise WrongUsage("--registry needs --schema or --key-schema")
+    if (option := registry_option(arguments)) and not (arguments.schema or arguments.key_schema):
+        raise WrongUsage(f"{option} needs --schema or --key-schema")
     if arguments.key_schema and not (arguments.json or arguments.key_separator or arguments.key is not None):
         raise WrongUsage("--key-schema needs keys: give --key, --key-separator or --json")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, TypeVar, cast
 from urllib.parse import parse_qsl, unquote
 
@@ -18,6 +18,9 @@ from .records import Kind, Reference
 from .subjects import LATEST
 
 T = TypeVar("T")
+
+Permit = Callable[[str | None], Awaitable[None]]
+"""Raises RegistryError unless the client may add a version to this subject. None: unless it may change everything."""
 
 
 class SchemaBody(msgspec.Struct, rename="camel"):
@@ -35,7 +38,8 @@ class SchemaBody(msgspec.Struct, rename="camel"):
 class Call:
     """`path` has the decoded parts of the path. They are split first, because a subject may contain a slash."""
 
-    def __init__(self, target: str, body: bytes) -> None:
+    def __init__(self, target: str, body: bytes, permit: Permit | None = None) -> None:
+        self.permit = permit  # None: the client may do everything
         path, _, query = target.partition("?")
         try:
             self.path = [unquote(part, errors="strict") for part in path.split("/") if part]

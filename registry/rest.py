@@ -51,6 +51,8 @@ class Api:
             parts = list(zip(pattern, call.path, strict=True))
             if all(word in ("*", part) for word, part in parts):
                 if wanted == method:
+                    if call.permit and method != "GET" and handler not in _NOT_GUARDED:
+                        await call.permit(None)
                     return await handler(self, call, *(part for word, part in parts if word == "*"))
                 known = True
         if known:
@@ -146,7 +148,10 @@ class Api:
 
     @_route("POST", "/subjects/*/versions")
     async def register(self, call: Call, subject: str) -> object:
-        return {"id": (await self._changes.register(new_subject(subject), *call.candidate())).id}
+        subject, (candidate, number, version) = new_subject(subject), call.candidate()
+        if call.permit:
+            await call.permit(None if number else subject)  # a chosen id concerns all subjects
+        return {"id": (await self._changes.register(subject, candidate, number, version)).id}
 
     @_route("POST", "/subjects/*")
     async def look_up(self, call: Call, subject: str) -> object:
@@ -243,3 +248,7 @@ class Api:
             raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{subject}' not found.")
         await self._changes.set_mode(subject, None)
         return {"mode": before}
+
+
+_NOT_GUARDED = (Api.look_up, Api.compatibility, Api.register)
+"""The first two only read, and the third asks for itself. Any other call but a GET needs the right to all changes."""

@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import http.client
+import ssl
 import time
+from base64 import b64encode
+from collections.abc import Callable
 from contextlib import closing, suppress
+from functools import partial
 from typing import TypeVar
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -51,12 +55,23 @@ class RestClient:
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0 or "@" in parts.netloc:
             raise ValueError(url)
         self._has_answered = False
+        self._headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
+        self.has_tls = parts.scheme == "https"
+        self.trust: ssl.SSLContext | None = None  # None: the authorities of the system
+
+    def log_in(self, login: bytes) -> None:
+        """Send USER:PASSWORD with each call."""
+        assert self.has_tls, "no password is sent without encryption"
+        self._headers["Authorization"] = f"Basic {b64encode(login).decode()}"
 
     def call(self, method: str, path: list[object], answer: type[Answer], body: object = None, **flags: bool) -> Answer:
         """Raises Refused for an error of the registry, and BarnabasError if no registry answers."""
         target = "/".join([self._parts.path.rstrip("/"), *(quote(str(part), safe="") for part in path)])
         query = urlencode({name: "true" for name, value in flags.items() if value})
         status, data = self._patiently(method, f"{target}?{query}".rstrip("?"), body)
+        if status == 401:
+            problem = "refuses this user or password" if "Authorization" in self._headers else "needs a login"
+            raise BarnabasError(f"{self.url} {problem}: give --registry-login a file with USER:PASSWORD")
         with suppress(msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
             if status == 200:
                 return msgspec.json.decode(data, type=answer)
@@ -77,6 +92,11 @@ class RestClient:
             late = time.monotonic() > deadline
             try:
                 status, data = self._exchange(method, target, body)
+            except ssl.SSLCertVerificationError as error:
+                raise BarnabasError(
+                    f"the certificate of {self.url} is not trusted ({error.verify_message.rstrip('.')}): correct the "
+                    "host, or give the cluster's ca.pem with --registry-ca"
+                ) from None
             except (OSError, http.client.HTTPException, UnicodeError) as error:
                 if late or method != "GET" or not self._has_answered:
                     reason = getattr(error, "strerror", None) or type(error).__name__
@@ -88,9 +108,10 @@ class RestClient:
             time.sleep(0.1)
 
     def _exchange(self, method: str, target: str, body: object) -> tuple[int, bytes]:
-        connect = http.client.HTTPSConnection if self._parts.scheme == "https" else http.client.HTTPConnection
+        secure = partial(http.client.HTTPSConnection, context=self.trust)
+        connect: Callable[..., http.client.HTTPConnection] = secure if self.has_tls else http.client.HTTPConnection
         with closing(connect(self._parts.netloc, timeout=TIMEOUT)) as connection:
             data = None if body is None else msgspec.json.encode(body)
-            connection.request(method, target, data, {"Content-Type": "application/vnd.schemaregistry.v1+json"})
+            connection.request(method, target, data, self._headers)
             response = connection.getresponse()
             return response.status, response.read()

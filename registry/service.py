@@ -5,27 +5,33 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from ..client.access import Bootstrap
 from ..transport.http_server import Request, Response
-from .calls import Call
+from .calls import Call, Permit
 from .changes import Changes, OnChange
 from .errors import Code, RegistryError
 from .lookup import Lookup
 from .rest import Api
 from .schema_log import TOPIC, SchemaLog
 
+if TYPE_CHECKING:
+    from .guard import Guard
+
 MAX_BODY = 8 << 20  # the largest schema, if JSON writes each character as six, and its references
 CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
 CHANGE_S = 20.0  # below the time after which the usual clients give up
 REPAIR_S = 1.0
+CHALLENGE = (("WWW-Authenticate", 'Basic realm="SchemaRegistry", charset="UTF-8"'),)
 
 
 def refusal(status: int, sentence: str, code: int = 0) -> Response:
     """Return an error in the form of Confluent's API."""
-    return Response(status, msgspec.json.encode({"error_code": code or status, "message": sentence}), CONTENT_TYPE)
+    body = msgspec.json.encode({"error_code": code or status, "message": sentence})
+    return Response(status, body, CONTENT_TYPE, CHALLENGE if status == 401 else ())
 
 
 class RegistryService:
@@ -66,21 +72,23 @@ class RegistryService:
             with suppress(RegistryError):
                 await self._changes.repair()
 
-    async def handle(self, request: Request) -> Response:
+    async def handle(self, request: Request, guard: Guard | None = None) -> Response:
+        """Without a guard every client may do everything."""
         try:
+            permit = None if guard is None else await guard.admit(request)
             if not self._log.loaded.is_set():
                 why = self.obstacle or f"it reads the topic {TOPIC}"
                 raise RegistryError(Code.UNAVAILABLE, f"The registry does not serve yet: {why}")
-            answer = await self._answer(request)
+            answer = await self._answer(request, permit)
         except RegistryError as error:
             return refusal(error.status, str(error), error.code.value)
         return Response(200, answer if isinstance(answer, bytes) else msgspec.json.encode(answer), CONTENT_TYPE)
 
-    async def _answer(self, request: Request) -> object:
+    async def _answer(self, request: Request, permit: Permit | None) -> object:
         """After a timeout a record may still be written. The next change waits until that is certain."""
         try:
             async with asyncio.timeout(CHANGE_S):
-                return await self._api.answer(request.method, Call(request.target, request.body))
+                return await self._api.answer(request.method, Call(request.target, request.body, permit))
         except TimeoutError:
             if self._log.loaded.is_set() and not self._log.unsettled:
                 raise RegistryError(Code.TIMEOUT, "The call timed out while schemas were parsed or compared.") from None

@@ -8,7 +8,7 @@ A connection has one request at a time, and is not read while that request is ha
 answer to its first request with `Connection: close`, so it must send the others again (RFC 9112, section 9.3.2).
 
 When connections or memory run out, the server drops the client for which it has waited longest. So slow clients cannot
-keep others out.
+keep others out. A crowd of connections that have had no successful request loses its own members first.
 """
 
 from __future__ import annotations
@@ -40,12 +40,18 @@ class Request(NamedTuple):
     method: str
     target: str  # as sent: not decoded, with its query
     body: bytes
+    host: str = ""  # the client's IP address; only over TLS
+    authorization: bytes = b""  # the header; only over TLS
+
+    def __repr__(self) -> str:
+        return f"Request({self.method} {self.target})"  # without the password
 
 
 class Response(NamedTuple):
     status: int
     body: bytes
     content_type: str
+    headers: tuple[tuple[str, str], ...] = ()
 
 
 class HttpServer:
@@ -65,8 +71,8 @@ class HttpServer:
         self.max_body = max_body
         self.log = log
         self.address = ""  # "HOST:PORT" with the real port, after `bind`
-        self.connections: set[_Connection] = set()
-        self.waiting: dict[_Connection, None] = {}  # those that wait for their client, the longest wait first
+        self.connections: set[HttpConnection] = set()
+        self.waiting: dict[HttpConnection, None] = {}  # those that wait for their client, the longest wait first
         self.held = 0
         self.buffer = memoryview(bytearray(READ_BYTES))  # for all connections: h11 copies each read at once
         self._socket: socket.socket | None = None
@@ -90,9 +96,12 @@ class HttpServer:
         """Accept clients on the running loop, from now until `close`."""
         assert self._socket is not None, "the server was bound"
         self._server = await asyncio.get_running_loop().create_server(
-            lambda: _Connection(self), sock=self._socket, backlog=MAX_CONNECTIONS, start_serving=False
+            self._connection, sock=self._socket, backlog=MAX_CONNECTIONS, start_serving=False
         )
         await self._server.start_serving()
+
+    def _connection(self) -> HttpConnection:
+        return HttpConnection(self)
 
     def close(self) -> None:
         """Close the port and all connections, and cancel their handlers. A second call does nothing."""
@@ -107,12 +116,14 @@ class HttpServer:
     def make_room(self) -> None:
         """Drop the clients that have kept the server waiting longest, until it is within its limits."""
         while len(self.connections) > MAX_CONNECTIONS and self.waiting:
-            next(iter(self.waiting)).drop(503, f"The server has {MAX_CONNECTIONS} connections already: try again.")
+            strangers = [each for each in self.waiting if not each.served]
+            slowest = strangers[0] if len(strangers) > MAX_CONNECTIONS // 4 else next(iter(self.waiting))
+            slowest.drop(503, f"The server has {MAX_CONNECTIONS} connections already: try again.")
         while self.held > MAX_HELD and (holder := next((each for each in self.waiting if each.held > MAX_HEAD), None)):
             holder.refuse(503, "The server has too many large requests at once: try again.")
 
 
-class _Connection(asyncio.BufferedProtocol):
+class HttpConnection(asyncio.BufferedProtocol):
     """One client. Either a handler runs for it, or it has a deadline."""
 
     _transport: asyncio.Transport
@@ -128,6 +139,7 @@ class _Connection(asyncio.BufferedProtocol):
         self._deadline: asyncio.TimerHandle | None = None
         self._handler: asyncio.Task[None] | None = None
         self.held = 0
+        self.served = False  # one of its requests has succeeded
 
     # --- Called by asyncio ---
 
@@ -182,7 +194,7 @@ class _Connection(asyncio.BufferedProtocol):
                 self._take(event.data)
             elif isinstance(event, h11.EndOfMessage):
                 assert self._head is not None, "h11 reports the head of a request before its end"
-                request = Request(self._head.method.decode(), self._head.target.decode("latin-1"), bytes(self._body))
+                request = self._request(self._head)
                 self._body.clear()
                 self._stop_waiting()
                 self._transport.pause_reading()
@@ -190,6 +202,9 @@ class _Connection(asyncio.BufferedProtocol):
                 return
             else:
                 return
+
+    def _request(self, head: h11.Request) -> Request:
+        return Request(head.method.decode(), head.target.decode("latin-1"), bytes(self._body))
 
     def _admit(self, head: h11.Request) -> None:
         self._head = head
@@ -224,6 +239,7 @@ class _Connection(asyncio.BufferedProtocol):
         if len(response.body) > MAX_HELD:
             response = self._server.refusal(500, f"The response has more than {MAX_HELD} bytes: ask for a part of it.")
         self._handler = None
+        self.served |= response.status < 400
         if self._transport.is_closing():
             self._forget()
         else:
@@ -234,6 +250,7 @@ class _Connection(asyncio.BufferedProtocol):
 
     def _respond(self, response: Response, *, last: bool) -> None:
         headers = [("Content-Type", response.content_type), ("Content-Length", str(len(response.body)))]
+        headers += response.headers
         if last:
             headers.append(("Connection", "close"))
         send = self._http.send

@@ -214,15 +214,23 @@ class TlsStream:
     def is_closing(self) -> bool:
         return self._closing or self.socket.is_closing()
 
+    def write_eof(self) -> None:
+        """Send nothing more, and discard the bytes that still arrive."""
+        self._say_end()
+        self.socket.resume_reading()
+        self.socket.write_eof()
+
     def close(self) -> None:
-        if self._closing:
-            return
+        if not self._closing:
+            self._say_end()
+            self.socket.close()
+
+    def _say_end(self) -> None:
         self._closing = True
         if self._session is not None and self.secured:
             with suppress(ssl.SSLError):  # it wants to wait for the client's answer
                 self._session.unwrap()
             self._send()
-        self.socket.close()
 
     def abort(self) -> None:
         self._closing = True

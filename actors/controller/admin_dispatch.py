@@ -26,6 +26,7 @@ from ..messages.security import (
     DeleteAcls,
     DeleteUser,
     ExplainAccess,
+    FetchCredential,
     ListAcls,
     ListQuotas,
     ListUsers,
@@ -104,6 +105,8 @@ def answer_admin_query(image: MetadataImage, query: MetadataQuery) -> Message:
             return list_reassignments(image, query)
         case ListUsers():
             return security.list_users(image, query)
+        case FetchCredential():
+            return security.fetch_credential(image, query)
         case ListAcls():
             return security.list_acls(image, query)
         case ExplainAccess():

@@ -18,14 +18,17 @@ from ..messages.security import (
     AlterQuota,
     AlterUser,
     CreateAcls,
+    CredentialFetched,
     DeleteAcls,
     DeleteUser,
     ExplainAccess,
+    FetchCredential,
     ListAcls,
     ListQuotas,
     ListUsers,
     Quota,
     QuotasListed,
+    Scram,
     ScramCredential,
     UserDescription,
     UsersListed,
@@ -145,6 +148,16 @@ def list_users(image: MetadataImage, query: ListUsers) -> UsersListed:
         for name, user in sorted(image.security.users.items())
     ]
     return UsersListed(query.id, ErrorCode.NONE, image.end, users)
+
+
+def fetch_credential(image: MetadataImage, query: FetchCredential) -> CredentialFetched:
+    users = image.security.users
+    user = users.get(query.name)
+    if user is not None and user.credentials:
+        return CredentialFetched(query.id, ErrorCode.NONE, image.end, user.credentials[0], True)
+    models = ((each.scram, each.iterations) for other in users.values() for each in other.credentials)
+    false = ScramCredential(*next(models, (Scram.SHA_256, ITERATIONS[0])), b"salt", b"", b"")
+    return CredentialFetched(query.id, ErrorCode.NONE, image.end, false, user is not None)
 
 
 # --- ACLs

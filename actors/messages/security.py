@@ -91,6 +91,26 @@ class ListUsers(MetadataQuery, frozen=True):
     answer_type = UsersListed
 
 
+class CredentialFetched(MetadataAnswer, frozen=True):
+    """Without a user or a password, `credential` has no keys, but takes as long to check as a real one."""
+
+    sent_by = Sender.NODE
+    since_level = 2
+
+    credential: ScramCredential | None = None  # None: there is an error
+    exists: bool = False
+
+
+class FetchCredential(MetadataQuery, frozen=True):
+    """The schema registry asks for the keys with which it checks a user's password. No user may ask this."""
+
+    sent_by = Sender.NODE
+    since_level = 2
+    answer_type = CredentialFetched
+
+    name: str
+
+
 # --- ACLs
 
 

@@ -81,7 +81,8 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         node = self.config.registry
         if node is None or (http := node.http_endpoint) is None or http.port == 0:
             return None
-        return f"http://{node.endpoint.host if http.is_wildcard else http.host}:{http.port}"
+        scheme = "https" if self.config.cluster.secure else "http"
+        return f"{scheme}://{node.endpoint.host if http.is_wildcard else http.host}:{http.port}"
 
     def is_here(self, node: int) -> bool:
         """Whether the node has its data on this machine."""

@@ -3,27 +3,34 @@
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
+from ...actors.access_refusals import AccessRefusals
 from ...actors.events.registry import RegistryServing, SchemaDeleted, SchemaRegistered
 from ...actors.kernel import Event
 from ...registry.service import MAX_BODY, RegistryService, refusal
 from ...transport.http_server import HttpServer, Request, Response
 from ..config.settings import NodeConfig
-from ..directory.layout import FormattedCluster
+from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.own_secrets import own_access
 from ..directory.registry_status import RegistryStatus, write_registry_status
+from ..directory.secret_files import SecretFiles
 from .reports import NodeReport
+
+if TYPE_CHECKING:
+    from ...registry.guard import Guard
 
 REPORT_S = 1.0
 START_PATIENCE_S = 5.0  # a request waits so long for the start, so that a restart usually costs clients no error
 
 
 class RegistryRunner:
-    """Binds the port when it is created, and raises TransportError if that fails. Call `start` and `stop` on the node's
-    loop, and `close` in any case.
+    """Binds the port when it is created, and raises TransportError or ClusterRefused if that fails. Call `start` and
+    `stop` on the node's loop, and `close` in any case.
     """
 
     _service: RegistryService
+    _refusals: AccessRefusals
 
     def __init__(
         self,
@@ -39,19 +46,42 @@ class RegistryRunner:
         self._status = RegistryStatus(formatted.registry or "")
         self._serving = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
-        self._server = HttpServer(self._handle, refusal, MAX_BODY, log)
+        self._guard: Guard | None = None  # None: the cluster is not secure
+        secure = formatted.config.cluster.secure
+        self._server = self._https_server() if secure else HttpServer(self._handle, refusal, MAX_BODY, log)
         self._server.bind(node.http)
         write_registry_status(formatted, self._status)
 
-    def start(self, emit: Callable[[Event], None]) -> None:
+    def _https_server(self) -> HttpServer:
+        from ...transport.changing_files import UnusableFile
+        from ...transport.https_server import HttpsServer
+        from ...transport.tls_context import TlsSettings, server_contexts
+
+        def refused(host: str, cause: str) -> None:
+            self._refusals.report("handshake", "", host, f"schema registry: {cause}")
+
+        settings = TlsSettings(str(SecretFiles(self._formatted.directory).server))
+        try:
+            contexts = server_contexts(settings, "the registry", self._log)
+        except UnusableFile as error:
+            raise ClusterRefused(f"the registry cannot start: {error}.") from None
+        return HttpsServer(self._handle, refusal, MAX_BODY, self._log, contexts.current, refused)
+
+    def start(self, emit: Callable[[Event], None], refusals: AccessRefusals) -> None:
         def changed(what: str, subject: str, version: int, schema_id: int) -> None:
             kind = SchemaRegistered if what == "registered" else SchemaDeleted
             emit(kind(subject, version, schema_id, cause="a client asked for it"))
 
         directory = self._formatted.config.data_of(self._node)
         replicas = min(3, len(self._formatted.config.brokers))  # even if other topics have fewer
-        self._service = RegistryService(own_access(self._formatted), directory, changed, replicas)
+        access, self._refusals = own_access(self._formatted), refusals
+        self._service = RegistryService(access, directory, changed, replicas)
         self._tasks = [asyncio.create_task(self._begin(emit)), asyncio.create_task(self._keep_reporting())]
+        if self._formatted.config.cluster.secure:
+            from ...registry import guard
+
+            self._guard = guard.Guard(access, refusals)
+            self._tasks.append(asyncio.create_task(self._guard.keep_open()))
         for task in self._tasks:  # an exception in a callback ends the node; one in a task would only be logged
             task.add_done_callback(lambda done: done.cancelled() or done.result())
 
@@ -77,7 +107,7 @@ class RegistryRunner:
         if not self._serving.is_set():
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._serving.wait(), START_PATIENCE_S)
-        return await self._service.handle(request)
+        return await self._service.handle(request, self._guard)
 
     async def _keep_reporting(self) -> None:
         while True:

@@ -82,7 +82,7 @@ def opened_node(
             progress.append(StartProgress(node_id, made, lambda: system.reads, tell))
             emit = partial(note, address(made.endpoint, node.actors[0]))
             if registry is not None:
-                registry.start(emit)
+                registry.start(emit, refusals)
             if node.has_workload:
                 from ..workloads.runner import WorkloadRunner
 

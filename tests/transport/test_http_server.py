@@ -1,16 +1,19 @@
-"""The HTTP server on real sockets. After each bad client, a good one must get its answer."""
+"""The HTTP server on real sockets, without and with TLS. After each bad client, a good one must get its answer."""
 
 from __future__ import annotations
 
 import asyncio
 import socket
 from contextlib import suppress
+from functools import partial
 
 import pytest
 
 from barnabas.transport import http_server
 from barnabas.transport.errors import PortTaken
 from barnabas.transport.http_server import MAX_CONNECTIONS, MAX_HEAD, MAX_HELD, HttpServer, Request, Response
+from barnabas.transport.https_server import HttpsServer
+from support.certificates import Authority
 from support.limits import allow_descriptors, at_limit
 
 BODY = 4 << 20
@@ -41,10 +44,16 @@ class Client:
 
 
 class Scene:
-    def __init__(self):
-        self.logged, self.handled, self.clients = [], [], []
+    def __init__(self, authority=None):
+        self.logged, self.handled, self.clients, self.refused = [], [], [], []
         self.release = asyncio.Event()
-        self.server = HttpServer(self.handle, self.refusal, BODY, self.logged.append)
+        self.trust = authority and authority.client_context()
+        common = (self.handle, self.refusal, BODY, self.logged.append)
+        if authority is None:
+            self.server = HttpServer(*common)
+        else:
+            context = authority.server_contexts().current
+            self.server = HttpsServer(*common, context, lambda *refusal: self.refused.append(refusal))
 
     def refusal(self, status, sentence):
         return Response(status, sentence.encode(), "text/plain")
@@ -58,8 +67,9 @@ class Scene:
         said = f"{asked.method} {asked.target} {len(asked.body)}".encode()
         return Response(200, LARGE if asked.target == "/large" else said, "text/plain")
 
-    async def client(self, data=b""):
-        client = Client(*await asyncio.open_connection("127.0.0.1", int(self.server.address.split(":")[1])))
+    async def client(self, data=b"", *, plain=False):
+        port = int(self.server.address.split(":")[1])
+        client = Client(*await asyncio.open_connection("127.0.0.1", port, ssl=None if plain else self.trust))
         self.clients.append(client)
         client.writer.write(data)
         return client
@@ -73,9 +83,14 @@ async def until(condition):
         await asyncio.sleep(0.001)
 
 
-def play(script):
+@pytest.fixture(params=["http", pytest.param("https", marks=pytest.mark.long)])
+def play(request, tmp_path):
+    return partial(played, authority=Authority(tmp_path) if request.param == "https" else None)
+
+
+def played(script, authority):
     async def run():
-        scene, escaped = Scene(), []
+        scene, escaped = Scene(authority), []
         asyncio.get_running_loop().set_exception_handler(lambda _, context: escaped.append(context))
         scene.server.bind("127.0.0.1:0")
         await scene.server.start()
@@ -88,13 +103,14 @@ def play(script):
                     client.writer.transport.abort()
                 await until(lambda: not scene.server.connections)
             assert (scene.server.held, scene.server.waiting, escaped) == (0, {}, [])
+            assert not [line for line in scene.logged if line.startswith("the connection")]
         finally:
             scene.server.close()
 
     asyncio.run(run())
 
 
-def test_one_connection_serves_requests_of_every_usual_form():
+def test_one_connection_serves_requests_of_every_usual_form(play):
     async def script(scene):
         client = await scene.client()
         assert await client.ask(request("/a%2Fb?c=d", method="GET")) == (200, b"GET /a%2Fb?c=d 0")
@@ -108,7 +124,8 @@ def test_one_connection_serves_requests_of_every_usual_form():
         client.writer.write(request(method="HEAD", more="Connection: close\r\n"))
         assert (await client.rest()).endswith(b"Content-Length: 8\r\nConnection: close\r\n\r\n")
         old = await scene.client(b"GET / HTTP/1.0\r\n\r\n")
-        old.writer.write_eof()
+        if old.writer.can_write_eof():
+            old.writer.write_eof()
         assert (await old.rest()).endswith(b"GET / 0")
 
     play(script)
@@ -131,7 +148,7 @@ def test_one_connection_serves_requests_of_every_usual_form():
     ],
     ids=lambda value: repr(value)[-40:],
 )
-def test_a_broken_or_oversized_request_is_refused_with_a_sentence(data, status):
+def test_a_broken_or_oversized_request_is_refused_with_a_sentence(play, data, status):
     async def script(scene):
         client = await scene.client(data)
         found, sentence = await client.response()
@@ -141,7 +158,7 @@ def test_a_broken_or_oversized_request_is_refused_with_a_sentence(data, status):
 
 
 @at_limit("http_server.MAX_HEAD", memory_mib=64)
-def test_a_long_head_is_refused_whether_it_ends_or_not():
+def test_a_long_head_is_refused_whether_it_ends_or_not(play):
     async def script(scene):
         assert (await (await scene.client()).ask(request("/" + "a" * (MAX_HEAD - 100))))[0] == 200
         for data in request("/" + "a" * MAX_HEAD), request(more="a: b\r\n" * MAX_HEAD), b"G" * (4 << 20):
@@ -150,7 +167,7 @@ def test_a_long_head_is_refused_whether_it_ends_or_not():
     play(script)
 
 
-def test_a_pipelining_client_gets_one_answer_and_is_told_to_send_the_rest_again():
+def test_a_pipelining_client_gets_one_answer_and_is_told_to_send_the_rest_again(play):
     async def script(scene):
         answers = await (await scene.client(request() * 100_000)).rest()
         assert (answers.count(b"HTTP/1.1 200"), b"Connection: close" in answers, scene.handled) == (1, True, ["/"])
@@ -160,7 +177,7 @@ def test_a_pipelining_client_gets_one_answer_and_is_told_to_send_the_rest_again(
 
 
 @at_limit("http_server.MAX_TRANSFER_MS", "http_server.MAX_IDLE_MS", memory_mib=128)
-def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(monkeypatch):
+def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(play, monkeypatch):
     async def script(scene):
         patient = await scene.client(request("/wait"))
         await until(lambda: scene.handled)
@@ -184,7 +201,7 @@ def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(monkeyp
 
 
 @at_limit("http_server.MAX_CONNECTIONS", memory_mib=64)
-def test_a_new_client_takes_the_place_of_the_slowest():
+def test_a_new_client_takes_the_place_of_the_slowest(play):
     async def script(scene):
         busy = await scene.client(request("/wait"))
         slow = [await scene.client(b"GET /") for _ in range(MAX_CONNECTIONS - 1)]
@@ -200,7 +217,7 @@ def test_a_new_client_takes_the_place_of_the_slowest():
 
 
 @at_limit("http_server.MAX_HELD", memory_mib=192)
-def test_unfinished_bodies_and_unread_responses_share_a_budget():
+def test_unfinished_bodies_and_unread_responses_share_a_budget(play):
     async def script(scene):
         unfinished = request(body=bytes(BODY))[:-1]
         for _ in range(MAX_HELD // BODY + 2):
@@ -214,7 +231,7 @@ def test_unfinished_bodies_and_unread_responses_share_a_budget():
     play(script)
 
 
-def test_a_response_beyond_the_whole_budget_is_refused_with_a_sentence(monkeypatch):
+def test_a_response_beyond_the_whole_budget_is_refused_with_a_sentence(play, monkeypatch):
     async def script(scene):
         status, sentence = await (await scene.client()).ask(request("/large"))
         assert (status, b"ask for a part" in sentence) == (500, True)
@@ -223,7 +240,7 @@ def test_a_response_beyond_the_whole_budget_is_refused_with_a_sentence(monkeypat
     play(script)
 
 
-def test_a_failed_handler_costs_one_request():
+def test_a_failed_handler_costs_one_request(play):
     async def script(scene):
         client = await scene.client()
         assert (await client.ask(request("/bug")))[0] == 500
@@ -239,3 +256,23 @@ def test_a_taken_port_is_named():
         address = f"127.0.0.1:{other.getsockname()[1]}"
         with pytest.raises(PortTaken, match=f"cannot listen for HTTP at {address}: address already in use"):
             Scene().server.bind(address)
+
+
+def test_stalled_handshakes_end_and_take_no_place_of_a_client_that_was_served(tmp_path, monkeypatch):
+    async def script(scene):
+        served = await scene.client()
+        assert (await served.ask(request()))[0] == 200
+        for _ in range(2 * MAX_CONNECTIONS):
+            await scene.client(b"\x16\x03\x01", plain=True)
+        await scene.serves()
+        assert len(scene.server.connections) == MAX_CONNECTIONS
+        assert (await served.ask(request()))[0] == 200
+        with monkeypatch.context() as patch:
+            patch.setattr(http_server, "MAX_TRANSFER_MS", 30)
+            assert await (await scene.client(b"\x16\x03\x01", plain=True)).rest() == b""
+        assert ("127.0.0.1", "the TLS handshake was not complete after 0.03 s") in scene.refused
+        assert await (await scene.client(request(), plain=True)).rest() == b""
+        assert scene.refused[-1] == ("127.0.0.1", "the client has no TLS, expected a URL with https://")
+
+    allow_descriptors(2048)
+    played(script, Authority(tmp_path))
