@@ -18,6 +18,7 @@ from barnabas import Cluster
 from barnabas.cli.chaos import scenario
 from barnabas.cli.common.arguments import PATHS
 from barnabas.cli.common.partition_arguments import targets_in
+from barnabas.cli.common.registry_options import _login
 from barnabas.cli.schemas import _candidate
 from barnabas.cli.security.users import _first_line
 from barnabas.client import Access
@@ -40,6 +41,10 @@ SAMPLES = {
     "cli/common/partition_arguments.py": (
         targets_in,
         f'{{"partitions": [\n{{"topic": "{WORD}", "partition": 0, "replicas": [1]}}]}}\n',
+    ),
+    "cli/common/registry_options.py": (
+        lambda path: _login(Namespace(registry_login=str(path))).decode(),
+        f"ann:{WORD}\n",
     ),
     "cli/schemas.py": (
         lambda path: json.loads(_candidate(Namespace(file=str(path), type="avro", reference=[]))["schema"]),
