@@ -51,6 +51,7 @@ if TYPE_CHECKING:  # only secure clusters load it
 LOCAL = Address("local")
 """The sender of messages from the process itself to one of its actors."""
 
+MAX_SENDER_CHARS = 200  # of the address of a user's actor, which stays in memory while its request waits
 
 Outgoing = tuple[str, Envelope]
 """An envelope for a node (an endpoint) or a route (`@...`)."""
@@ -228,6 +229,7 @@ class Node:
         sender: Address = f"{origin}/{envelope.sender.rpartition('/')[2]}"  # type: ignore[assignment]  # saves a call
         if caller is not None:
             assert self.gate is not None, "a node with users has a gate"
+            sender = Address(sender[:MAX_SENDER_CHARS])
             admitted, answer = self.gate.admit(body, envelope.to, origin, caller)
             if answer is not None:
                 self._contexts[envelope.to].send(sender, answer)

@@ -29,6 +29,7 @@ from ..metadata.state import TopicState
 from .write_queue import ControllerResult
 
 NO_TOPIC = TopicId("")
+MAX_REASON_CHARS = 2_000  # a reason may quote the request, and each node keeps it in memory
 
 
 class AdminRequestRefused(Exception):
@@ -68,7 +69,7 @@ def decide_once(
     try:
         ruling = rule()
     except AdminRequestRefused as refused:
-        error, reason = refused.error, refused.reason
+        error, reason = refused.error, refused.reason[:MAX_REASON_CHARS]
         ruling = AdminResult((), "", refused.topic_id, refused.outcomes, tried=not refused.remembered)
     _, cause, topic_id, outcomes, tried, acls = ruling
     outcome = AdminOutcome(error, reason, topic_id, outcomes, acls)

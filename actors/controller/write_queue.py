@@ -151,6 +151,7 @@ class WriteQueue:
         records: list[MetadataRecord] = []
         decided: list[tuple[WriteRequest, ControllerResult]] = []
         subjects: set[Subject | None] = set()
+        ids: set[tuple[int, int] | None] = set()
         while True:
             write = self._queue.popleft()
             self._keys.discard(write.key)
@@ -165,6 +166,10 @@ class WriteQueue:
             if write.subject is None or following is None or following.kind is not write.subject.kind:
                 break
             if following in subjects or max(len(records), len(decided)) >= MAX_SHARED_RECORDS:
+                break
+            if isinstance(write.request, AdminRequest):
+                ids.add(_id_of(write))
+            if _id_of(self._queue[0]) in ids:  # no node could apply two answers to one id
                 break
         _check_level(records, self._level())
         end = self._quorum.append(encode_records(records, timestamp=ctx.wall), ctx)
@@ -194,6 +199,10 @@ class WriteQueue:
         reply = decision.reply()
         if reply is not None and write.sender is not None:
             ctx.send(write.sender, reply)
+
+
+def _id_of(write: WriteRequest) -> tuple[int, int] | None:
+    return (write.request.client, write.request.id) if isinstance(write.request, AdminRequest) else None
 
 
 def _check_level(records: list[MetadataRecord], level: int) -> None:

@@ -8,18 +8,22 @@ takes effect on open connections.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from hashlib import blake2b
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from ..access_refusals import AccessRefusals
 from ..broker.broker import Broker
 from ..controller.controller import Controller
-from ..kernel import Actor, Message
+from ..kernel import Actor, Incarnation, Message
+from ..messages.admin import AdminRequest
 from ..messages.envelope import Denied
 from ..metadata.image import MetadataImage
 from ..quota_meter import QuotaMeter
 from .filters import filtered
 from .rights import NotAllowed, Rights
-from .rules import RULES, Verdict
+from .rules import RULES, Verdict, within_limits
 from .throttle import count_read, throttled
 
 OPEN_ACTORS = frozenset(("broker", "controller", "groups", "events"))
@@ -64,8 +68,10 @@ class NativeGate:
         if rule is None or actor not in OPEN_ACTORS:
             rights.report(f"only nodes may send {type(message).__name__} to the actor {actor!r:.40}")
             return Verdict()
+        if isinstance(message, AdminRequest):
+            message = replace(message, client=_own_client(caller, message.client))
         try:
-            verdict = rule(message, rights)
+            verdict = rule(within_limits(message), rights)
         except NotAllowed as refusal:
             return Verdict(answer=Denied(getattr(message, "id", 0), refusal.error, refusal.reason))
         return throttled(verdict, rights, self._meter) if rights.image.security.quotas else verdict
@@ -84,3 +90,12 @@ class NativeGate:
     def route_gone(self, route: str) -> None:
         """The connection has closed. Its route is never used again, so later answers reach nobody."""
         self._callers.pop(route, None)
+
+
+def _own_client(caller: Caller, client: Incarnation) -> Incarnation:
+    """The controller remembers answers by a number that the client chooses. With the number of another client, a user
+    could read that client's answers, or answer its requests in advance. So each key gets numbers of its own, which are
+    the same on all nodes, and negative unlike those of nodes.
+    """
+    digest = blake2b(f"{caller.key} {client}".encode(), digest_size=8).digest()
+    return Incarnation(-1 - (int.from_bytes(digest) >> 1))

@@ -7,10 +7,10 @@ again. Only `Produce` is split, because a producer may go on writing to a refuse
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sized
 from typing import Any, NamedTuple, TypeVar
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from ..errors import ErrorCode
 from ..kernel import Message
@@ -33,6 +33,9 @@ from .rights import NotAllowed, Rights
 TOPIC, GROUP = ResourceType.TOPIC, ResourceType.GROUP
 AGAIN = ErrorCode.OFFSET_NOT_AVAILABLE  # clients repeat the request after a pause, at the same broker
 
+MAX_ENTRIES = 100_000  # in a list of a request: the offsets of the largest group. The gate checks them in one turn
+MAX_RESOURCES = 1_000  # in `DescribeConfigs`; the answer has up to hundreds of configs for each
+
 K = TypeVar("K")
 
 
@@ -42,6 +45,23 @@ class Verdict(NamedTuple):
 
 
 Rule = Callable[[Any, Rights], Verdict]
+
+
+def within_limits(request: Message) -> Message:
+    """Return a request without the repetitions that would multiply its answer or its memory. Raises NotAllowed."""
+    for field in astuple(request):
+        if isinstance(field, list | dict):
+            _at_most(MAX_ENTRIES, field)
+    if isinstance(request, Consume):
+        return replace(request, partitions=list({each.partition: each for each in request.partitions}.values()))
+    if isinstance(request, offsets.FetchOffsets) and request.partitions:
+        return replace(request, partitions=list(dict.fromkeys(request.partitions)))
+    return request
+
+
+def _at_most(most: int, entries: Sized) -> None:
+    if len(entries) > most:
+        raise NotAllowed(ErrorCode.INVALID_REQUEST, f"the request has {len(entries)} entries, the limit is {most}")
 
 
 def _refused(keys: Iterable[K], need: Callable[[K], None]) -> dict[K, NotAllowed]:
@@ -152,7 +172,8 @@ def _delete_topics(request: admin.DeleteTopic | admin.DeleteTopics, rights: Righ
     if rights.may_on_cluster(Operation.DELETE):
         return Verdict(request)
     if isinstance(request, admin.DeleteTopics):
-        rights.need_user()
+        if not request.topics:  # the controller would write its answer to the metadata log
+            rights.need_on_cluster(Operation.DELETE)
         for topic_id in request.topics:
             rights.need_on_topic_id(Operation.DELETE, topic_id)
     elif request.topic_id and not request.name:
@@ -171,6 +192,8 @@ def _configs(request: admin.AlterConfigs | admin.DescribeConfigs, rights: Rights
     alters = isinstance(request, admin.AlterConfigs)
     operation = Operation.ALTER_CONFIGS if alters else Operation.DESCRIBE_CONFIGS
     rights.need_user()
+    if isinstance(request, admin.DescribeConfigs):
+        _at_most(MAX_RESOURCES, request.resources)
     for resource in [request] if isinstance(request, admin.AlterConfigs) else request.resources:
         if resource.kind == "topic":
             rights.need(operation, TOPIC, resource.name)

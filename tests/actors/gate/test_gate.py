@@ -1,157 +1,27 @@
-"""The gate for native messages, in front of the real actors of three simulated nodes.
-
-The cluster has the topic `orders` with records, the group `billing` with an offset, and the user ann without ACLs.
-"""
-
-from itertools import count
+"""The gate for native messages, in front of the real actors of three simulated nodes."""
 
 import crc32c
 import pytest
 from msgspec.structs import astuple, replace
 
-from barnabas.actors.access_refusals import AccessRefusals
-from barnabas.actors.clients.commands import AlterCluster
+from barnabas.actors.controller.admin_requests import MAX_REASON_CHARS
 from barnabas.actors.errors import NOT_AUTHORIZED, ErrorCode
-from barnabas.actors.gate.gate import Caller, NativeGate
-from barnabas.actors.gate.rules import RULES
-from barnabas.actors.kernel import Incarnation, Payload, Sender
-from barnabas.actors.messages import admin, classic_groups, group_admin, offsets, security
-from barnabas.actors.messages.acls import AclFilter, Operation, ResourceType
+from barnabas.actors.gate.gate import Caller
+from barnabas.actors.gate.rules import MAX_ENTRIES, MAX_RESOURCES, RULES
+from barnabas.actors.kernel import Payload, Sender
+from barnabas.actors.messages import admin, group_admin, offsets, security
+from barnabas.actors.messages.acls import AclFilter
 from barnabas.actors.messages.catalogue import wire_messages
-from barnabas.actors.messages.consume import Consume, ConsumePartition, FindOffsets, OffsetQuery
-from barnabas.actors.messages.coordinators import CoordinatorKind, FindCoordinator
-from barnabas.actors.messages.delete_records import DeletePartition, DeleteRecords
+from barnabas.actors.messages.consume import Consume, ConsumePartition
 from barnabas.actors.messages.describe_cluster import Describe
-from barnabas.actors.messages.envelope import VERSION, Envelope, Partition, Reborn
-from barnabas.actors.messages.epoch_ends import EpochQuery, FindEpochEnds
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.event_feed import FetchEvents
-from barnabas.actors.messages.groups import GroupHeartbeat, GroupRequest
 from barnabas.actors.messages.leadership import FetchLeadership
-from barnabas.actors.messages.metrics import Measure
-from barnabas.actors.messages.produce import GiveProducerId, Produce, ProduceBatch
-from barnabas.actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
-from barnabas.actors.quota_meter import QuotaMeter
-from barnabas.client import acls_for
+from barnabas.actors.messages.produce import Produce, ProduceBatch
+from barnabas.actors.node import MAX_SENDER_CHARS
 from barnabas.storage.records.batch import Record, encode_batch
-from support.worlds.cluster_world import NODES, Cluster
-
-ANN, ROOT = Caller("a" * 40, "10.0.0.1"), Caller("r" * 40, "10.0.0.2")
-ME = Incarnation(5)
-IDS = count(1)
-
-
-class Guarded(Cluster):
-    def __init__(self):
-        super().__init__()
-        self.answers, self.refusals = [], []
-        self.machines.first_level = 2
-        self.machines.static_configs |= {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: "User:root"}
-        self.begin().produced(2)
-        for name in NODES:
-            node = self.world.hosts[name].node
-            refusals = AccessRefusals(self.refusals.append, lambda: next(IDS) * 60.0)
-            node.gate = NativeGate(node.actors, refusals, QuotaMeter(lambda: self.world.now / 1e6))
-        self.orders = Partition(self.image.topic("orders").id, 0)
-        self.change(security.AlterUser(0, ME, "ann", key=ANN.key), security.AlterUser(0, ME, "root", key=ROOT.key))
-        self.send(FindCoordinator(0, CoordinatorKind.GROUP, ["billing"]), ROOT, 1_000)
-        self.send(offsets.CommitOffsets(0, "billing", -1, "", -1, [offsets.NewOffset(self.orders, 1)]), ROOT)
-        assert "billing" in repr(self.send(group_admin.ListGroups(0), ROOT))
-
-    @property
-    def image(self):
-        return self.broker("b1").metadata.image
-
-    def change(self, *requests):
-        for request in requests:
-            command = AlterCluster("t", "security", lambda n, me, one=request: replace(one, id=n, client=me), 5_000)
-            self.world.tell("admin", "admin", command)
-            self.run(50)
-
-    def allow(self, operation, **resource):
-        self.change(security.CreateAcls(0, ME, acls_for("ann", operation, **resource)))
-
-    def remove_acls(self):
-        self.change(security.DeleteAcls(0, ME, [AclFilter()]))
-
-    def send(self, message, caller=ANN, wait_ms=50, actors=None):
-        """Send a message to its usual actor on every node. Return the answers."""
-        self.answers = []
-        message = message if message == Reborn() else replace(message, id=next(IDS))
-        usual = "groups" if isinstance(message, GroupRequest | group_admin.ListGroups) else "broker"
-        for name in NODES:
-            for actor in actors or ["controller" if isinstance(message, admin.AdminRequest) else usual]:
-                host, envelope = self.world.hosts[name], Envelope(VERSION, "c/c", ME, actor, Incarnation(0), message)
-                arguments = (envelope, f"@{caller.key}#0", *self.world.times(host), caller)
-                self.world.input(host, lambda host=host, arguments=arguments: host.node.deliver(*arguments))
-        self.run(wait_ms)
-        return self.answers
-
-    def sent(self, world, source, to, envelope):
-        if to.endswith("#0"):
-            self.answers.append(envelope.body)
-
-    def state(self):
-        logs = [replica.log for name in NODES for replica in self.broker(name).replicas.values()]
-        return self.image.state_hash(), [(log.start, log.end) for log in logs]
-
-
-def requests(orders):
-    """Return requests of each kind, each with the least ACLs that allow it."""
-    batch = ProduceBatch(orders, -1, Payload(encode_batch([Record(None, b"v")])))
-    topic, group, cluster = {"topic": "orders"}, {"group": "billing"}, {"cluster": True}
-    of_group, rate = (0, "billing", -1), {"producer_byte_rate": 1.0}
-    return [
-        (Produce(0, 1, 1_000, [batch]), [("write", topic)]),
-        (GiveProducerId(0), [("write", topic)]),
-        (Consume(0, 0, 1, 1 << 20, [ConsumePartition(orders, -1, 0, 1 << 20)]), [("read", topic)]),
-        (FindOffsets(0, [OffsetQuery(orders, -1, -1)]), [("describe", topic)]),
-        (FindEpochEnds(0, [EpochQuery(orders, -1, 0)]), [("describe", topic)]),
-        (DeleteRecords(0, 10, [DeletePartition(orders, -1, 1)]), [("delete", topic)]),
-        (FetchLeadership(0, ["orders"]), [("describe", topic)]),
-        (FetchLeadership(0, None), []),
-        (Describe(0, ["orders"]), [("describe", topic)]),
-        (Describe(0), []),
-        (Reborn(), []),
-        (FetchEvents(0), [("describe", cluster)]),
-        (Measure(0), [("describe", cluster)]),
-        (admin.CreateTopic(0, ME, "new"), [("create", {"topic": "new"})]),
-        (admin.CreatePartitions(0, ME, "orders", 2), [("alter", topic)]),
-        (admin.AlterConfigs(0, ME, "topic", "orders", [], True), [("alter_configs", topic)]),
-        (admin.AlterConfigs(0, ME, "broker", "", [], True), [("alter_configs", cluster)]),
-        (admin.DescribeConfigs(0, [admin.ConfigResource("topic", "orders")]), [("describe_configs", topic)]),
-        (admin.DescribeConfigs(0, [admin.ConfigResource("broker", "1")]), [("describe_configs", cluster)]),
-        (admin.DescribeLogs(0), [("describe", cluster)]),
-        (admin.ListReassignments(0), [("describe", cluster)]),
-        (admin.Reassign(0, ME, [admin.PartitionTarget("new", 0, [1])]), [("alter", cluster)]),
-        (admin.ElectLeaders(0, ME), [("alter", cluster)]),
-        (admin.DrainBroker(0, ME, 9), [("alter", cluster)]),
-        (admin.RemoveBroker(0, ME, 9), [("alter", cluster)]),
-        (admin.RaiseLevel(0, ME, 2), [("alter", cluster)]),
-        (security.AlterUser(0, ME, "eve", key="e" * 40), [("alter", cluster)]),
-        (security.DeleteUser(0, ME, "eve"), [("alter", cluster)]),
-        (security.ListUsers(0), [("describe", cluster)]),
-        (security.CreateAcls(0, ME, acls_for("ann", "all", topic="*")), [("alter", cluster)]),
-        (security.DeleteAcls(0, ME, [AclFilter(name="other")]), [("alter", cluster)]),
-        (security.ListAcls(0), [("describe", cluster)]),
-        (security.ExplainAccess(0, "User:a", "", Operation.READ, ResourceType.TOPIC, "t"), [("describe", cluster)]),
-        (security.AlterQuota(0, ME, security.QuotaEntity("eve"), rate), [("alter_configs", cluster)]),
-        (security.ListQuotas(0), [("describe_configs", cluster)]),
-        (FindCoordinator(0, CoordinatorKind.GROUP, ["billing"]), [("describe", group)]),
-        (offsets.CommitOffsets(*of_group, "", -1, [offsets.NewOffset(orders, 2)]), [("read", group), ("read", topic)]),
-        (offsets.FetchOffsets(*of_group, [orders]), [("describe", group), ("describe", topic)]),
-        (offsets.DeleteOffsets(*of_group, [orders]), [("delete", group), ("read", topic)]),
-        (group_admin.DescribeGroup(*of_group), [("describe", group)]),
-        (group_admin.ListGroups(0), []),
-        (group_admin.DeleteGroup(*of_group), [("delete", group)]),
-        (GroupHeartbeat(*of_group, "m", 0, topics=["orders"], owned=[]), [("read", group), ("describe", topic)]),
-        (classic_groups.JoinGroup(*of_group, "", 10_000, 10_000, "consumer", []), [("read", group)]),
-        (classic_groups.SyncGroup(*of_group, "m", 1), [("read", group)]),
-        (classic_groups.ClassicHeartbeat(*of_group, "m", 1), [("read", group)]),
-        (classic_groups.LeaveGroup(*of_group, []), [("read", group)]),
-        (admin.DeleteTopic(0, ME, "new"), [("delete", {"topic": "new"})]),
-        (admin.DeleteTopic(0, ME, "", orders.topic), None),
-        (admin.DeleteTopics(0, ME, [orders.topic]), [("delete", topic)]),
-    ]
+from support.limits import at_limit
+from support.worlds.gate_world import ANN, ME, ROOT, Guarded, requests
 
 
 def is_refused(answers):
@@ -264,3 +134,71 @@ def test_a_user_over_its_quota_is_asked_to_try_again(cluster):
     for _ in range(5):
         cluster.send(replace(write, acks=0), wait_ms=1)
     assert cluster.replica(cluster.leader()).log.end == 2 + written + 5, "a write without an answer is never refused"
+
+
+def test_a_user_can_neither_forestall_nor_read_the_answer_to_another_client(cluster):
+    """The incarnation of a node is in each envelope, and the node sends the changes of its Kafka clients with it."""
+    cluster.allow("delete", topic="absent")
+    for caller, request in ((ANN, admin.DeleteTopic(7, ME, "absent")), (None, admin.CreateTopic(7, ME, "new"))):
+        cluster.deliver(request, caller)
+        cluster.run(50)
+    assert cluster.image.topic("new") is not None
+    cluster.answers.clear()
+    cluster.deliver(admin.DeleteTopic(7, ME, "absent"), ANN)
+    cluster.run(50)
+    assert {answer.topic_id for answer in cluster.answers} == {""}
+
+
+def test_a_repeated_change_of_a_user_is_made_once(cluster):
+    for _ in range(2):
+        cluster.answers.clear()
+        cluster.deliver(admin.CreateTopic(7, ME, "new"), ROOT)
+        cluster.run(50)
+        assert ErrorCode.NONE in {answer.error for answer in cluster.answers}
+
+
+def test_changes_with_one_id_that_could_share_a_commit_do_not_spoil_the_metadata_log(cluster):
+    for number, name in ((1, "first"), (2, "second"), (2, "third")):
+        cluster.deliver(admin.CreateTopic(number, ME, name), ROOT)
+    cluster.run(100)
+    assert cluster.image.topic("second") is not None and cluster.image.topic("third") is None
+
+
+def test_a_request_that_names_no_topic_needs_a_right_too(cluster):
+    before = cluster.state()
+    assert is_refused(cluster.send(admin.DeleteTopics(0, ME, [])))
+    assert cluster.state() == before
+
+
+@at_limit("admin_requests.MAX_REASON_CHARS")
+def test_the_metadata_keeps_only_the_beginning_of_a_long_name_in_a_refusal(cluster):
+    cluster.send(admin.DeleteTopic(0, ME, "x" * 1_000_000), ROOT, 500)
+    assert max(len(done.reason) for done in cluster.image.requests.values()) == MAX_REASON_CHARS
+
+
+@at_limit("rules.MAX_ENTRIES")
+def test_a_request_with_too_many_entries_is_refused_as_a_whole(cluster):
+    for count, error in ((MAX_ENTRIES, "TOPIC_AUTHORIZATION_FAILED"), (MAX_ENTRIES + 1, "INVALID_REQUEST")):
+        assert cluster.send(FetchLeadership(0, ["orders"] * count), wait_ms=5)[0].error.name == error
+
+
+@at_limit("rules.MAX_RESOURCES")
+def test_a_small_request_cannot_ask_for_millions_of_configs(cluster):
+    for count, error in ((MAX_RESOURCES, ErrorCode.NONE), (MAX_RESOURCES + 1, ErrorCode.INVALID_REQUEST)):
+        request = admin.DescribeConfigs(0, [admin.ConfigResource("topic", "orders", [])] * count)
+        assert cluster.send(request, ROOT)[0].error is error
+
+
+def test_a_partition_that_a_user_repeats_is_answered_once(cluster):
+    read = Consume(0, 0, 1, 1 << 20, [ConsumePartition(cluster.orders, -1, 0, 1 << 20)] * 9)
+    assert {len(answer.partitions) for answer in cluster.send(read, ROOT)} == {1}
+    fetch = offsets.FetchOffsets(0, "billing", -1, [cluster.orders] * 9)
+    assert max(len(answer.offsets) for answer in cluster.send(fetch, ROOT)) == 1
+
+
+@at_limit("node.MAX_SENDER_CHARS")
+def test_a_waiting_request_does_not_keep_the_long_name_of_its_sender(cluster):
+    read = Consume(0, 5_000, 1, 1 << 20, [ConsumePartition(cluster.orders, -1, 2, 1 << 20)])
+    cluster.deliver(read, ROOT, sender="x" * 1_000_000)
+    [waiting] = cluster.broker(cluster.leader()).reads._delayed.values()
+    assert len(waiting.sender) == MAX_SENDER_CHARS
