@@ -73,7 +73,7 @@ def measure(load: KafkaLoad) -> KafkaReport:
         for topic in (TOPIC, GROUPS_TOPIC):
             create_topic(bootstrap, topic, load.partitions, 1 if cluster is None else 3, {})
         classic, new = ([], []) if cluster is None else _groups(bootstrap)
-        produced, failed = _produce(bootstrap, load, brokers)
+        produced, failed = produce_for(bootstrap, load, brokers, {})
         consumed = consume_all(bootstrap, TOPIC, load.partitions, brokers, {})
         unpaused = consume_all(bootstrap, TOPIC, load.partitions, brokers, UNPAUSED)
     return KafkaReport(found, load, produced, consumed, unpaused, classic, new, failed)
@@ -88,7 +88,10 @@ def create_topic(bootstrap: str, topic: str, partitions: int, replication: int, 
         raise BarnabasError(f"{bootstrap} did not create the topic {topic}: {error.args[0].str()}") from None
 
 
-def _produce(bootstrap: str, load: KafkaLoad, brokers: list[psutil.Process]) -> tuple[Moved, int]:
+def produce_for(
+    bootstrap: str, load: KafkaLoad, brokers: list[psutil.Process], settings: dict[str, str | int | float | bool]
+) -> tuple[Moved, int]:
+    """Write to TOPIC for the time of the load. Return the result, and the number of failed records."""
     failures: list[object] = []
     producer = Producer(
         {
@@ -98,6 +101,7 @@ def _produce(bootstrap: str, load: KafkaLoad, brokers: list[psutil.Process]) -> 
             "delivery.report.only.error": True,
             "on_delivery": lambda error, _: failures.append(error),
             "queue.buffering.max.messages": 1_000_000,
+            **settings,
         }
     )
     value = (b"0123456789abcdef" * (load.value_bytes // 16 + 1))[: load.value_bytes]

@@ -143,6 +143,19 @@ def register(commands: Commands) -> None:
     )
     versus.set_defaults(run=run_versus)
 
+    secure = verbs.add_parser(
+        "secure",
+        help="compare the start and the throughput of a secure cluster with those of an open one",
+        examples="""
+            barnabas bench secure
+            barnabas bench secure --size 1000 --json
+        """,
+    )
+    secure.add_argument("--rounds", type=positive, default=5, metavar="N", help="default: 5")
+    secure.add_argument("--seconds", type=seconds, default=5.0, metavar="S", help="of each write (default: 5)")
+    secure.add_argument("--size", type=positive, default=100, metavar="BYTES", help="size of a value (default: 100)")
+    secure.set_defaults(run=run_secure)
+
     group = verbs.add_parser(
         "group",
         help="measure how fast a consumer group is stable after start, joins and deaths",
@@ -224,6 +237,7 @@ def register(commands: Commands) -> None:
     for verb in (failover, start, idle, produce, consume, latency, speed, kafka, versus, group, scale, growth, moves):
         add_json(verb)
     add_json(registry)
+    add_json(secure)
 
 
 def run_failover(arguments: argparse.Namespace) -> int:
@@ -263,6 +277,13 @@ def run_versus(arguments: argparse.Namespace) -> int:
     from .common.ending_signals import interrupt_on_ending_signals
 
     interrupt_on_ending_signals()  # otherwise Kafka's nodes would outlive this process
+    return run(arguments)
+
+
+def run_secure(arguments: argparse.Namespace) -> int:
+    _need_confluent_kafka()
+    from ..bench.secure import run
+
     return run(arguments)
 
 

@@ -31,6 +31,7 @@ NOT_PLAYED = {
     "barnabas bench moves",
     "barnabas bench registry",
     "barnabas bench scale",
+    "barnabas bench secure",
     "barnabas bench speed",
     "barnabas bench versus",
     "barnabas chaos clock",
