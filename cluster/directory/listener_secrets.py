@@ -1,15 +1,14 @@
 """Keeps the secrets that a configuration has in its listeners out of `cluster.json`, in a file for the owner only."""
 
-import os
 from pathlib import Path
 from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
-from ...storage.disk.full_sync import full_sync
 from ...transport.pem import is_pem_text
 from ..config.settings import ClusterConfig, Listener
+from .private_file import write_private
 from .secret_files import SecretFiles
 
 _Secrets = dict[int, dict[str, dict[str, Any]]]  # by node, by name of the listener, by key
@@ -35,13 +34,7 @@ def store_secrets(config: ClusterConfig) -> ClusterConfig:
         path.unlink(missing_ok=True)
         return config
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    temporary = path.with_suffix(".new")
-    temporary.unlink(missing_ok=True)
-    with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-        file.write(msgspec.json.encode(secrets))
-        file.flush()
-        full_sync(file.fileno())
-    temporary.replace(path)
+    write_private(path, msgspec.json.encode(secrets))
     return replace(config, nodes=tuple(nodes))
 
 

@@ -1,13 +1,12 @@
 """Reads and writes secret files, and gives the nodes and the cluster's own clients their key."""
 
-import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...client.access import Access
 from ...client.user_text import NotText, read_user_file
-from ...storage.disk.full_sync import full_sync
 from .layout import ClusterRefused, FormattedCluster
+from .private_file import write_private
 from .secret_files import SecretFiles
 
 if TYPE_CHECKING:
@@ -26,20 +25,9 @@ def read_secret(path: Path) -> str:
 
 
 def write_secret(path: Path, text: str) -> None:
-    """Replace a file atomically. Only its owner can ever read the new one. Raises ClusterRefused."""
-    import tempfile
-
+    """Replace one of these files. Raises ClusterRefused."""
     try:
-        descriptor, temporary = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-        try:
-            with open(descriptor, "w", encoding="utf-8") as file:
-                file.write(text)
-                file.flush()
-                full_sync(descriptor)
-            os.replace(temporary, path)
-        except BaseException:
-            os.unlink(temporary)
-            raise
+        write_private(path, text.encode())
     except OSError as error:
         raise ClusterRefused(f"{path} cannot be written: {(error.strerror or 'unwritable').lower()}.") from None
 
