@@ -7,6 +7,7 @@ and `time` if tests may control its clock.
 import os
 from collections.abc import Callable, Iterable
 from functools import partial
+from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
@@ -31,7 +32,8 @@ from ...transport.kafka.socket_listener import SocketListener
 from ..config.broker_configs import default_topic_configs, static_configs
 from ..config.listeners import open_port_warning
 from ..config.settings import ClusterConfig, Listener, NodeConfig
-from ..directory.layout import FormattedCluster
+from ..directory.layout import ClusterRefused, FormattedCluster
+from ..directory.listener_secrets import path_of
 from ..directory.moved_addresses import is_copy
 from ..directory.process_status import boot_id
 from ..faults.disk_and_clock import REQUESTS, RULES, allowed, control_directory
@@ -160,6 +162,11 @@ def _listener_class(
 ) -> Callable[..., SocketListener]:
     if listener.protocol == "PLAINTEXT":
         return SocketListener
+    if listener.client_auth not in (None, "none") and listener.ca is None:  # it would accept every client
+        raise ClusterRefused(
+            f"the listener {listener.name} has lost its `ca`, which was in {path_of(Path(config.cluster.data))}: "
+            "start the cluster with its configuration."
+        )
     from ...transport.kafka.login.listener import LoginListener
     from .login_settings import login_settings
 

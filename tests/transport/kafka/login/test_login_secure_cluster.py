@@ -1,13 +1,17 @@
 """Kafka clients at a secure cluster of three nodes, while leaders are killed."""
 
+from pathlib import Path
+
 import pytest
 
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
+from barnabas.cluster.directory.listener_secrets import path_of
 from barnabas.cluster.directory.secret_files import SecretFiles
 from support.certificates import Authority, TokenIssuer
 from support.kafka_client import KafkaClient
 from support.logins import LIBRARIES, Credentials
+from support.real_clusters import home
 
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("secure kafka")]
 
@@ -61,3 +65,18 @@ def test_a_listener_without_a_login_has_only_the_rights_of_the_anonymous_user(se
     cluster.create_topic("private")
     with KafkaClient(cluster.bootstrap_servers["PLAINTEXT"]) as client:
         assert client.metadata("private").error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED
+
+
+def test_a_listener_that_has_lost_its_authority_does_not_start_without_it(tmp_path):
+    authority = Authority(tmp_path)
+    own, ca = authority.server(), Path(authority.ca).read_text()
+    listener = {"protocol": "SSL", "certificate": own.certificate, "key": own.key, "ca": ca, "client_auth": "required"}
+    with Cluster(1, data=tmp_path / "data", listeners=[listener]) as cluster:
+        directory = cluster.directory
+    path_of(directory).unlink()
+    with home(tmp_path) as place:
+        try:
+            result = place.barnabas("up", "--detach", "--data", str(directory))
+        finally:
+            place.barnabas("down", "--data", str(directory))
+    assert result.code and "has lost its `ca`" in result.err
