@@ -7,6 +7,7 @@ import hashlib
 import hmac
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
+from operator import attrgetter
 
 from ..actors.messages.security import Scram, ScramCredential
 from ..actors.metadata.records import UserChanged
@@ -19,12 +20,14 @@ def credential_of(user: UserChanged | None, scram: Scram | None = None) -> Scram
 
 
 def false_credential(name: str, scram: Scram, users: Mapping[str, UserChanged], seed: str) -> ScramCredential:
-    """Return a credential that no password fits, and that looks like those of `users`. Its salt depends only on the
-    arguments, so `seed` must be the same on all nodes, and unknown to strangers.
+    """Return a credential that no password fits, and that looks like those of `users`. `seed` must be the same on all
+    nodes. The salt also depends on a key of the oldest user, so that no other user can compute it.
     """
-    model = next(filter(None, (credential_of(user, scram) for user in users.values())), None)
+    oldest_first = sorted(users.values(), key=attrgetter("created"))
+    model = next(filter(None, (credential_of(user, scram) for user in oldest_first)), None)
     iterations, size = (ITERATIONS[0], 24) if model is None else (model.iterations, len(model.salt))
-    salt = hashlib.shake_256(f"{seed}\0{scram}\0{name}".encode()).digest(size)
+    secret = b"" if model is None else model.server_key
+    salt = hashlib.shake_256(secret + f"{seed}\0{scram}\0{name}".encode()).digest(size)
     return ScramCredential(scram, iterations, salt, b"", b"")
 
 

@@ -26,6 +26,7 @@ from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
 from barnabas.transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest
 from barnabas.transport.kafka.messages.sasl_handshake import SaslHandshakeRequest
 from barnabas.transport.kafka.supported_apis import SERVED_VERSIONS
+from barnabas.transport.passwords import false_credential
 from support.certificates import TokenIssuer
 from support.kafka_client import Closed, batch, produce_request
 from support.kafka_stand_in import StandIn, fetch_request, opened, soon
@@ -136,6 +137,16 @@ def test_an_unknown_user_gets_a_challenge_like_a_real_one():
         real, false, again, other = map(salt_and_iterations, ("alice", "nobody", "nobody", "another"))
     assert false == again != other
     assert (len(false[0]), false[1]) == (len(real[0]), real[1])
+
+
+def test_a_user_cannot_compute_a_false_salt_and_all_nodes_give_the_same():
+    def salt(*users):
+        return false_credential("nobody", Scram.SHA_256, {user.name: user for user in users}, "public id").salt
+
+    other = [credential_of_password(Scram.SHA_256, b"other", b"salt" * 5, 4100)]
+    assert salt(UserChanged("alice", 1, KEYS)) != salt(UserChanged("alice", 1, other))
+    later = UserChanged("later", 9, [credential_of_password(Scram.SHA_256, b"x", b"short", 4096)])
+    assert salt(*USERS) == salt(later, *USERS), "a snapshot changes the order of the users"
 
 
 def test_scram_accepts_a_repeated_nonce_but_no_replay():
