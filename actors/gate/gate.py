@@ -49,9 +49,9 @@ class NativeGate:
 
     @property
     def image(self) -> MetadataImage:
-        """The newest metadata on this node."""
+        """The newest metadata on this node. A broker that starts reads the whole log, with users that were deleted."""
         controller = self._controller
-        if self._broker is None:
+        if self._broker is None or not self._broker.serving:
             return MetadataImage() if controller is None else controller.image
         image = self._broker.metadata.image
         return image if controller is None or controller.image.end <= image.end else controller.image

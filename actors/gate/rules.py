@@ -34,6 +34,7 @@ TOPIC, GROUP = ResourceType.TOPIC, ResourceType.GROUP
 AGAIN = ErrorCode.OFFSET_NOT_AVAILABLE  # clients repeat the request after a pause, at the same broker
 
 MAX_ENTRIES = 100_000  # in a list of a request: the offsets of the largest group. The gate checks them in one turn
+MAX_REFUSALS = 1_000  # of one request; each takes time, and a user without ACLs could stall the node
 MAX_RESOURCES = 1_000  # in `DescribeConfigs`; the answer has up to hundreds of configs for each
 
 K = TypeVar("K")
@@ -65,12 +66,15 @@ def _at_most(most: int, entries: Sized) -> None:
 
 
 def _refused(keys: Iterable[K], need: Callable[[K], None]) -> dict[K, NotAllowed]:
+    """Return the refusals of these keys. After MAX_REFUSALS of them, the other keys are not checked."""
     found = {}
     for key in dict.fromkeys(keys):
         try:
             need(key)
         except NotAllowed as refusal:
             found[key] = refusal
+            if len(found) == MAX_REFUSALS:
+                break
     return found
 
 
@@ -87,6 +91,8 @@ def _produce(request: Produce, rights: Rights) -> Verdict:
     topics = (batch.partition.topic for batch in request.batches)
     refused = _refused(topics, lambda topic: rights.need_on_topic_id(Operation.WRITE, topic))
     allowed = [batch for batch in request.batches if batch.partition.topic not in refused]
+    if len(refused) == MAX_REFUSALS:
+        allowed = []  # the producer repeats the batches that get no answer
     answers = [
         ProducedBatch(batch.partition, refusal.error, reason=refusal.reason, refused=True)
         for batch in request.batches

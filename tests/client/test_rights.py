@@ -1,7 +1,7 @@
 """Native clients of a secure cluster with three nodes, as users with too few ACLs."""
 
 import asyncio
-from itertools import count
+from itertools import count, islice
 
 import pytest
 
@@ -140,3 +140,18 @@ def test_the_asyncio_admin_manages_users_acls_and_quotas(cluster):
             assert [quota.limits for quota in await admin.list_quotas()] == [{"producer_byte_rate": 1000}]
 
     asyncio.run(manage())
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("idempotent", [True, False])
+def test_a_user_over_its_quotas_loses_no_record_and_keeps_their_order(user, idempotent):
+    user.operator.create_topic(user.name, 1)
+    user.operator.alter_quota({"producer_byte_rate": 100_000, "consumer_byte_rate": 100_000}, user=user.name)
+    user.allow(["read", "write"], topic=user.name)
+    values = [b"%5000d" % number for number in range(50)]
+    with Producer(access=user.access, batch_bytes=10_000, idempotent=idempotent) as producer:
+        sent = [producer.send(user.name, value) for value in values]
+        assert [each.result().offset for each in sent] == [*range(50)]
+    with Consumer(access=user.access, topics=user.name, start="earliest") as consumer:
+        assert [record.value for record in islice(consumer, 50)] == values
+    user.operator.alter_quota({"producer_byte_rate": None, "consumer_byte_rate": None}, user=user.name)

@@ -12,22 +12,13 @@ from barnabas.actors.kernel import Payload
 from barnabas.actors.messages import admin, classic_groups
 from barnabas.actors.messages.envelope import VERSION, Envelope
 from barnabas.actors.messages.groups import GroupHeartbeat, Plan, PlanShare, TopicPartitions
+from barnabas.actors.metadata import broker_configs, topic_configs
 from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.codec import Codec
 from support.worlds.cluster_world import NODES
 from support.worlds.gate_world import ANN, ME, ROOT, Guarded, requests
 
-NUMBERS = [
-    -2,
-    -1,
-    0,
-    1,
-    2,
-    3,
-    10_000,
-    *(sign * 2**bits - less for bits in (15, 31) for sign in (1, -1) for less in (0, 1)),
-]
-NUMBERS += [2**32, 2**62, 2**63 - 1, 2**63, 2**64 - 1, -(2**63)]
+NUMBERS = [-2, -1, 0, 1, 2, 3, 100, 2**15, 2**31 - 1, 2**31, -(2**31) - 1, 2**62, 2**63 - 1, 2**63, 2**64 - 1, -(2**63)]
 TEXTS = ["", " ", "*", "\0", "a/b", "../x", "é" * 300, "x" * 40_000, "1", "-1", "²", "9" * 5_000, "nan", "(", ".*"]
 TEXTS += ["orders", "billing", "new", "m", "__consumer_offsets", "consumer", "range", "leader", "User:ann"]
 TEXTS += ["retention.ms", "segment.bytes", "cleanup.policy", "compact", "producer_byte_rate", "request_percentage"]
@@ -50,6 +41,9 @@ class Absurd(Guarded):
         """Return a value of this type. Most parts of a usual value stay, so that it passes the first checks."""
         choose, chance = self.random.choice, self.random.random()
         match kind:
+            case inspect.StructType(cls=admin.ConfigChange) if chance < 0.9:
+                name = choose([*choose((topic_configs.DEFINITIONS, broker_configs.DEFINITIONS))])
+                return admin.ConfigChange(name, "set", str(choose(choose((NUMBERS, NUMBERS, TEXTS)))))
             case inspect.StructType() | inspect.NamedTupleType():
                 share = 1.5 / max(1, len(kind.fields))
                 parts = {}
@@ -98,6 +92,8 @@ class Absurd(Guarded):
         return [request for request, _ in requests(self.orders) if not isinstance(request, ending)] + 3 * [
             admin.CreateTopic(0, ME, "other", 1, 1, {"retention.ms": "1"}),
             admin.AlterConfigs(0, ME, "topic", "orders", [admin.ConfigChange("segment.ms", "set", "1000")]),
+            admin.AlterConfigs(0, ME, "broker", "", [admin.ConfigChange("log.roll.ms", "set", "1000")]),
+            *[request for request, _ in requests(self.orders)[:3]],
             admin.Reassign(0, ME, [admin.PartitionTarget("orders", 0, [3, 2, 1])]),
             GroupHeartbeat(*group, "m", 0, topics=["orders"], owned=[], rebalance_timeout_ms=1_000),
             GroupHeartbeat(*group, "m", 1, owned=owned, plan=Plan(1, [PlanShare("m", owned)])),

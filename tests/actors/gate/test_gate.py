@@ -1,13 +1,16 @@
 """The gate for native messages, in front of the real actors of three simulated nodes."""
 
+from itertools import repeat
+
 import crc32c
 import pytest
 from msgspec.structs import astuple, replace
 
+from barnabas.actors.broker.broker import Broker
 from barnabas.actors.controller.admin_requests import MAX_REASON_CHARS
 from barnabas.actors.errors import NOT_AUTHORIZED, ErrorCode
-from barnabas.actors.gate.gate import Caller
-from barnabas.actors.gate.rules import MAX_ENTRIES, MAX_RESOURCES, RULES
+from barnabas.actors.gate.gate import Caller, NativeGate
+from barnabas.actors.gate.rules import MAX_ENTRIES, MAX_REFUSALS, MAX_RESOURCES, RULES
 from barnabas.actors.kernel import Payload, Sender
 from barnabas.actors.messages import admin, group_admin, offsets, security
 from barnabas.actors.messages.acls import AclFilter
@@ -18,6 +21,7 @@ from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.event_feed import FetchEvents
 from barnabas.actors.messages.leadership import FetchLeadership
 from barnabas.actors.messages.produce import Produce, ProduceBatch
+from barnabas.actors.metadata.records import UserChanged
 from barnabas.actors.node import MAX_SENDER_CHARS
 from barnabas.storage.records.batch import Record, encode_batch
 from support.limits import at_limit
@@ -202,3 +206,23 @@ def test_a_waiting_request_does_not_keep_the_long_name_of_its_sender(cluster):
     cluster.deliver(read, ROOT, sender="x" * 1_000_000)
     [waiting] = cluster.broker(cluster.leader()).reads._delayed.values()
     assert len(waiting.sender) == MAX_SENDER_CHARS
+
+
+@at_limit("rules.MAX_REFUSALS")
+def test_the_gate_explains_only_the_first_refusals_of_a_request_and_serves_none_of_the_others(cluster):
+    names = [*map(str, range(MAX_REFUSALS + 1)), "orders"]
+    answers = cluster.send(FetchLeadership(0, names))
+    assert len(answers[0].denied) == MAX_REFUSALS and "orders" not in repr(answers)
+    before, data = cluster.state(), Payload(encode_batch([Record(None, b"v")]))
+    cluster.send(
+        Produce(0, 1, 100, [ProduceBatch(one, -1, data) for one in (*map(Partition, names, repeat(0)), cluster.orders)])
+    )
+    assert cluster.state() == before
+
+
+def test_a_broker_that_still_reads_the_metadata_log_knows_no_user(cluster):
+    """The deletion of the user may be in the rest of the log."""
+    starting = Broker(cluster.broker("b1").config)
+    starting.image.apply([UserChanged("ann", 0, keys=[ANN.key])], 0)
+    assert NativeGate({"broker": starting}, None, None).user_of(ANN.key) is None
+    assert NativeGate({"broker": cluster.broker("b1")}, None, None).user_of(ANN.key) == "ann"
