@@ -105,6 +105,7 @@ def register(commands: Commands) -> None:
 def run_up(arguments: argparse.Namespace) -> int:
     from ..cluster.config.listeners import open_port_warning
     from ..cluster.launch.supervisor import choosing_ports, stop
+    from .common import kafka_ports
     from .common.output import say
 
     if arguments.example:
@@ -135,8 +136,8 @@ def run_up(arguments: argparse.Namespace) -> int:
         if started.serving:
             _create_topics(formatted)
             print(f"ready after {time.monotonic() - began:.2f} s; bootstrap {formatted.bootstrap}", flush=True)
-            if formatted.kafka:
-                print(f"for Kafka clients: {formatted.kafka}", flush=True)
+            for line in kafka_ports.lines(formatted):
+                print(line, flush=True)
             if formatted.config.registry is not None and formatted.config.registry.id not in gone:
                 print(f"schema registry: {formatted.registry}", flush=True)
             if formatted.config.cluster.secure:
@@ -310,6 +311,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
     from ..cluster.directory.process_registry import failure_of, living
     from ..cluster.directory.registry_status import read_registry_status
     from ..cluster.workloads.status import read_statuses
+    from .common.kafka_ports import port_of, with_protocol
     from .common.output import as_json, table
 
     formatted = existing(data_of(arguments))
@@ -342,6 +344,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
                 **({"registry": None if process is None else registry} if node.is_registry else {}),
                 "disk_full": node.id in full,
                 "cluster": formatted.config.cluster.name,
+                "listeners": [port_of(formatted, each)._asdict() for each in formatted.listeners_of(node)],
             }
         )
     if arguments.json:
@@ -356,7 +359,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
                 "disk full" if row["disk_full"] else row["state"],
                 ",".join(node.actors),
                 row["address"],
-                row["kafka"] or "-",
+                ",".join(map(with_protocol, formatted.listeners_of(node))) or "-",
                 row["data"],
             )
             for row, node in zip(rows, formatted.config.nodes, strict=True)

@@ -23,7 +23,9 @@ def register(commands: Commands) -> None:
         """,
         notes=f"The command finds the cluster in the variable {SERVERS}, and its registry in {REGISTRY}.\n"
         f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.\n"
-        f"With --secure, {ACCESS} names an access file of the first user.",
+        f"With --secure, {ACCESS} names an access file of the first user, and Kafka clients find their\n"
+        "settings in KAFKA_SECURITY_PROTOCOL, KAFKA_SSL_CA_LOCATION, KAFKA_SASL_MECHANISM,\n"
+        "KAFKA_SASL_USERNAME and KAFKA_SASL_PASSWORD_FILE.",
     )
     run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
     add_cluster_options(run)
@@ -39,11 +41,13 @@ def run_command(arguments: argparse.Namespace) -> int:
     from ..cluster.cluster import Cluster
     from ..cluster.config.overrides import in_one_directory
     from ..cluster.launch.fork_server import default_signals
+    from .common import kafka_ports
 
     default_signals()
     interrupt_on_ending_signals()
     with Cluster(config=in_one_directory(config)) as cluster:
         places = {SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap, DATA_VARIABLE: str(cluster.directory)}
+        places = kafka_ports.variables(cluster.formatted) | places
         if config.registry is not None:
             places[REGISTRY] = cluster.registry
         if config.cluster.secure:

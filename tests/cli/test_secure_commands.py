@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from formats.example import unpack
+from support.logins import round_trip
 from support.real_clusters import home
 
 STORED = Path(__file__).parents[1] / "formats" / "2"
@@ -19,7 +20,7 @@ def place(tmp_path_factory):
     with home(tmp_path_factory.mktemp("secure")) as made:
         unpack(STORED / "stopped.tar.xz", made)
         try:
-            assert "admin.password" in succeeds(made, "up", "--secure", "--detach")
+            (made.directory / "up.txt").write_text(succeeds(made, "up", "--secure", "--detach"))
             succeeds(made, "access", "export", "admin")
             yield made
         finally:
@@ -67,3 +68,36 @@ def test_a_later_start_is_secure_unless_it_is_told_otherwise(place):
     assert "--no-secure" in place.barnabas("up", "three-brokers", "--data", "barnabas-data", "--detach").err
     assert "secure" in succeeds(place, "up", "--detach")
     succeeds(place, "topic", "list", "--access", "admin.access")
+
+
+def test_the_lines_of_up_work_when_they_are_pasted(place):
+    printed, program = (place.directory / "up.txt").read_text(), {}
+    exec(printed[printed.index("config = {") : printed.index("\n}\n") + 2], program)
+    config = program["config"]
+    assert config["sasl.password"] not in printed
+    round_trip("confluent-kafka", config)
+    [port] = json.loads(succeeds(place, "ps", "--json"))[0]["listeners"]
+    assert (port["ca_file"], port["user"]) == (config["ssl.ca.location"], config["sasl.username"])
+    assert Path(port["password_file"]).read_text().strip() == config["sasl.password"]
+    assert f"SASL_SSL://{port['address']}" in succeeds(place, "ps")
+
+
+def test_run_gives_its_command_the_settings_of_each_listener(place):
+    (place.directory / "two.toml").write_text(
+        '[cluster]\nsecure = true\n[[node]]\nid = 1\n[[node.listener]]\nname = "mine"\nprotocol = "SSL"\n'
+    )
+    program = """if True:
+        from os import environ
+        from confluent_kafka.admin import AdminClient
+
+        def brokers(prefix, *names, **more):
+            names += ("bootstrap.servers", "security.protocol", "ssl.ca.location")
+            config = {name: environ[prefix + name.upper().replace(".", "_")] for name in names}
+            return len(AdminClient(config | more).list_topics(timeout=60).brokers)
+
+        password = open(environ["KAFKA_SASL_PASSWORD_FILE"]).read().strip()
+        assert password not in str(environ)
+        print(brokers("KAFKA_", "sasl.mechanism", "sasl.username", **{"sasl.password": password}))
+        print(brokers("KAFKA_MINE_"))
+    """
+    assert succeeds(place, "run", "--config", "two.toml", "--", sys.executable, "-c", program) == "1\n1\n"

@@ -7,8 +7,7 @@ from barnabas.client import acls_for
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.launch.scaling import another
 from support.certificates import Authority, TokenIssuer
-from support.library_clients import round_trip
-from support.logins import LIBRARIES
+from support.logins import LIBRARIES, round_trip
 
 each_library = pytest.mark.parametrize("library", LIBRARIES)
 

@@ -207,3 +207,59 @@ class AioKafka:
 
 
 LIBRARIES = {"confluent-kafka": ConfluentKafka, "aiokafka": AioKafka, "kafka-python": KafkaPython}
+
+
+# --- The libraries with given settings
+
+
+def settings(library, servers, ca=None, login=None, certificate=None):
+    """Return the settings for a broker without `client_config`. `login` is a mechanism, a user and a password."""
+    protocol = ("SASL_" if login else "") + ("SSL" if ca else "PLAINTEXT")
+    if library == "confluent-kafka":
+        config = {"bootstrap.servers": servers, "security.protocol": protocol} | ({"ssl.ca.location": ca} if ca else {})
+        config |= zip(("ssl.certificate.location", "ssl.key.location"), certificate or (), strict=False)
+        return config | dict(zip(("sasl.mechanism", "sasl.username", "sasl.password"), login or (), strict=False))
+    config = {"bootstrap_servers": servers, "security_protocol": protocol}
+    config |= zip(("sasl_mechanism", "sasl_plain_username", "sasl_plain_password"), login or (), strict=False)
+    return config | ({"ssl_context": client_context(ca, certificate)} if ca else {})
+
+
+def round_trip(library, config, topic=None):
+    """Write a record and read it in a group. Without `topic`, the library's admin client creates one."""
+    client = object.__new__(LIBRARIES[library])
+    client.config, client.errors = config, []
+    if library == "confluent-kafka":
+        client.config = config | {"error_cb": lambda error: client.errors.append(error.str()), "log_level": 0}
+    if topic is None:
+        _create_topic(library, config, topic := uuid.uuid4().hex)
+    client.write(topic, [b"book"])
+    assert client.read(topic, 1, group=topic) == [b"book"]
+
+
+def _create_topic(library, config, name):
+    if library == "confluent-kafka":
+        from confluent_kafka.admin import AdminClient, NewTopic
+
+        admin = AdminClient(config)
+        admin.create_topics([NewTopic(name, 1)], request_timeout=20)[name].result()
+    elif library == "kafka-python":
+        from kafka import KafkaAdminClient
+
+        admin = KafkaAdminClient(**config)
+        try:
+            admin.create_topics({name: {"num_partitions": 1, "replication_factor": 1}})
+        finally:
+            admin.close()
+    else:
+        asyncio.run(_create_with_aiokafka(config, name))
+
+
+async def _create_with_aiokafka(config, name):
+    from aiokafka.admin import AIOKafkaAdminClient, NewTopic
+
+    admin = AIOKafkaAdminClient(**config)
+    try:
+        await admin.start()
+        assert (await admin.create_topics([NewTopic(name, 1, 1)])).topic_errors[0][1] == 0
+    finally:
+        await admin.close()
