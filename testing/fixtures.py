@@ -7,27 +7,33 @@ repair could undo everything that a test can do, for example advancing the time.
 The cluster of the session has a schema registry if a collected test uses the fixture `schema_registry`.
 """
 
-from collections.abc import Generator, Iterator
-from contextlib import ExitStack, contextmanager
+import tomllib
+from collections.abc import Callable, Generator, Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, chdir, contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn, Protocol, cast
 
 import pytest
 
-from ..client import Admin
+from ..client import Access, Admin
 from ..client.arguments import as_whole
 from ..client.errors import NoBrokers
 from ..client.internals.fork_guard import forks
 from ..cluster.cluster import Cluster
+from ..cluster.config.link_ports import LOOPBACK
+from ..cluster.config.listeners import complete_table, open_port_warning
 from ..cluster.config.loading import MAX_BROKERS, local
 from ..cluster.config.overrides import for_chaos
 from ..cluster.directory.discovery import existing
 from ..cluster.directory.event_file import Tails
 from ..cluster.directory.layout import ClusterRefused, FormattedCluster
+from ..cluster.directory.own_secrets import own_access
 from ..cluster.event_summary import summarize
 from ..cluster.node.registry_libraries import missing_libraries, need_libraries
 from ..transport.clock import wall_ns
 from ..transport.endpoints import is_address
+from .access_changes import undoing_access_changes
 from .topics import create_on_all_replicas, unique_name, unless_gone_or_kept
 
 SHARED_DIRECTORY = "barnabas_directory"  # a key of `workerinput`
@@ -35,7 +41,7 @@ REPORTED_LINES = 200
 PROBE_SECONDS = 10.0  # for the first answer of a cluster that a suite has started itself
 
 _OWN_CLUSTER = pytest.StashKey[FormattedCluster]()
-_SESSION_TOPIC = pytest.StashKey[bool]()
+_SESSION_TOPIC = pytest.StashKey[bool]()  # the test has a topic or users in the cluster of the session
 _OTHER_TOPIC = pytest.StashKey[bool]()  # the test has a topic in the cluster of the suite's own fixture `kafka`
 
 
@@ -86,6 +92,8 @@ class Fixtures:
                 isolation=self._config.getini("kafka_isolation"),
                 like=self._config.getini("kafka_like"),
                 registry=registry or self._wants_registry(),
+                secure=self._config.getini("kafka_secure") or None,
+                listeners=self._listeners(),
             )
         self._session = self._open.enter_context(cluster).formatted
         return self._session
@@ -100,13 +108,16 @@ class Fixtures:
     def own_cluster(self, request: pytest.FixtureRequest) -> Iterator[Cluster]:
         """Run a cluster for one test."""
         with _wrong_options("the options of the fixture `kafka_cluster`"):
-            options = _marked(request.node, "kafka_cluster", ("brokers", "configs", "isolation", "registry"))
+            known = ("brokers", "configs", "isolation", "registry", "secure", "listeners")
+            options = _marked(request.node, "kafka_cluster", known)
             cluster = Cluster(
                 config=for_chaos(local(as_whole("brokers", options.get("brokers", 3), 1, MAX_BROKERS))),
                 broker_configs={**self._configs(), **(options.get("configs") or {})},
                 isolation=options.get("isolation", self._config.getini("kafka_isolation")),
                 like=self._config.getini("kafka_like"),
                 registry=options.get("registry", False),
+                secure=options.get("secure", self._config.getini("kafka_secure") or None),
+                listeners=options["listeners"] if "listeners" in options else self._listeners(),
             )
         with cluster:
             request.node.stash[_OWN_CLUSTER] = cluster.formatted
@@ -119,7 +130,7 @@ class Fixtures:
         name = unique_name(request.node.name)
         own = None
         if "kafka_cluster" in request.fixturenames:
-            own = _bootstrap_of("kafka_cluster", request.getfixturevalue("kafka_cluster"))
+            own = _access_of("kafka_cluster", request.getfixturevalue("kafka_cluster"))
             with Admin(own) as admin:  # the topic ends with this cluster, which may be too broken to delete it
                 own_id = _cluster_id("kafka_cluster", admin)
                 create_on_all_replicas(admin, name, **options)
@@ -143,14 +154,46 @@ class Fixtures:
         session = self._session
         if session is None or (_addresses(value) is not None and _addresses(value) != session.kafka):
             request.node.stash[_OTHER_TOPIC] = True
-            with Admin(_bootstrap_of("kafka", value)) as admin:
+            with Admin(_access_of("kafka", value)) as admin:
                 _cluster_id("kafka", admin)
                 yield admin
             return
         request.node.stash[_SESSION_TOPIC] = True  # the value is our address, or something that was made from it
+        config = session.config
+        with self._undoing({}) if config.cluster.secure or open_port_warning(config) else nullcontext():
+            yield self._session_admin()
+
+    def client_configs(self, request: pytest.FixtureRequest) -> Iterator[Callable[..., dict[str, Any]]]:
+        """Lend `client_config` of the test's own cluster, or else of the one behind the fixture `kafka`."""
+        from ..cluster.launch.client_configs import client_config
+
+        name = "kafka_cluster" if "kafka_cluster" in request.fixturenames else "kafka"
+        circle = "kafka_client_config" in _needed_by(name, request.node)
+        value = self.session_cluster().kafka if circle else request.getfixturevalue(name)
+        if isinstance(value, Cluster):
+            with value.admin() as admin, undoing_access_changes(admin) if name == "kafka" else nullcontext():
+                yield value.client_config
+            return
+        if self._session is None or _addresses(value) not in (None, self._session.kafka):
+            pytest.fail(
+                f"`kafka_client_config` knows nothing about the cluster of your fixture `{name}`: let that return a "
+                "Cluster, or give it another name",
+                pytrace=False,
+            )
+        request.node.stash[_SESSION_TOPIC] = True
+        passwords: dict[str, str] = {}
+        with self._undoing(passwords):
+            yield partial(client_config, self._session, self._session_admin, passwords)
+
+    def _undoing(self, created: Mapping[str, str]) -> AbstractContextManager[None]:
+        """In a cluster that workers share, a test can only know that the users which it has `created` are its own."""
+        shared = SHARED_DIRECTORY in getattr(self._config, "workerinput", {})
+        return undoing_access_changes(self._session_admin(), created.__contains__ if shared else None)
+
+    def _session_admin(self) -> Admin:
         if forks() not in self._admins:
-            self._admins[forks()] = self._open.enter_context(Admin(session.bootstrap))
-        yield self._admins[forks()]
+            self._admins[forks()] = self._open.enter_context(Admin(own_access(self.session_cluster())))
+        return self._admins[forks()]
 
     def _wants_registry(self) -> bool:
         """Whether a test of this run will ask for the registry. Without its libraries, only those tests must fail."""
@@ -172,6 +215,21 @@ class Fixtures:
                 raise ValueError(f"kafka_configs has the line {line!r}, expected NAME=VALUE")
             configs[name.strip()] = value
         return configs
+
+    def _listeners(self) -> list[dict[str, object]]:
+        """Return the tables of the ini option. Their paths begin at the root directory of pytest."""
+        tables = []
+        for number, line in enumerate(self._config.getini("kafka_listeners"), 1):
+            try:
+                table = tomllib.loads(f"table = {line}")["table"]
+            except tomllib.TOMLDecodeError:
+                table = None
+            if not isinstance(table, dict):  # the line may have a password
+                raise ValueError(f'line {number} of kafka_listeners is no TOML table such as {{ protocol = "SSL" }}')
+            with chdir(self._config.rootpath):
+                complete_table(table, LOOPBACK)
+            tables.append(table)
+        return tables
 
     def _uses_session_cluster(self, item: pytest.Item) -> bool:
         return self._has_our_address(item) or _uses_ours("schema_registry", item) or _SESSION_TOPIC in item.stash
@@ -252,7 +310,13 @@ def _addresses(value: object) -> str | None:
     return ",".join(places) if places and all(map(is_address, places)) else None
 
 
-def _bootstrap_of(fixture: str, value: object) -> str:
+def _access_of(fixture: str, value: object) -> Access | str:
+    from .container import KafkaContainer
+
+    if isinstance(value, KafkaContainer):
+        value = value._running()  # its Kafka port may have TLS, and then does not name the native one
+    if isinstance(value, Cluster):
+        return value.access
     return _addresses(value) or _not_ours(fixture, f"whose value has the type {type(value).__name__}")
 
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -106,13 +106,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(
         "kafka_like", "with `kafka`, Kafka fixtures have the defaults and bounds of Apache Kafka", default="barnabas"
     )
+    parser.addini("kafka_secure", "whether Kafka fixtures have TLS, logins and ACLs", type="bool", default=False)
+    parser.addini("kafka_listeners", "more listeners of Kafka fixtures, one TOML table in each line", type="linelist")
     parser.addini("kafka_shared", "whether all xdist workers share the fixture `kafka`", type="bool", default=False)
     parser.addini("kafka_registry", "whether the fixture `kafka` always has a registry", type="bool", default=False)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     for marker in (
-        "kafka_cluster(brokers=3, configs=None, isolation='process', registry=False): options of that fixture",
+        "kafka_cluster(brokers=3, configs=None, isolation='process', registry=False, secure=False, listeners=None): "
+        "options of that fixture",
         "kafka_topic(partitions=-1, replication=-1, configs=None): options of the fixture `kafka_topic`",
     ):
         config.addinivalue_line("markers", marker)
@@ -156,6 +159,12 @@ def kafka_topic(request: pytest.FixtureRequest) -> Iterator[str]:
 def kafka_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A `barnabas.Cluster` of three brokers for this test alone. The test may break it."""
     yield from _fixtures(request.config).own_cluster(request)
+
+
+@pytest.fixture
+def kafka_client_config(request: pytest.FixtureRequest) -> Iterator[Callable[..., dict[str, Any]]]:
+    """`Cluster.client_config` of the test's cluster. The test's users, ACLs and quotas are removed after it."""
+    yield from _fixtures(request.config).client_configs(request)
 
 
 def _fixtures(config: pytest.Config) -> Fixtures:

@@ -4,7 +4,7 @@ import os
 import ssl
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
 from ...client import Admin
 from ...transport.tls_context import certificates_in, leads_to_root
@@ -33,6 +33,8 @@ def client_config(
     ca: str | os.PathLike[str] | None = None,
 ) -> dict[str, Any]:
     """Do the work of `Cluster.client_config`. `passwords` has those of the users that earlier calls have created."""
+    if client not in get_args(Library):
+        raise ValueError(f"client is {client!r}, expected one of: {', '.join(get_args(Library))}")
     with_password = user is not None or password is not None
     chosen = _chosen(formatted, listener, mechanism, with_password)
     config: dict[str, Any] = {"bootstrap_servers": formatted.bootstrap_servers[chosen.name]}

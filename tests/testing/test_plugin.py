@@ -300,3 +300,72 @@ def test_any_name_of_a_test_gives_a_valid_topic_name(test):
 def test_the_cluster_of_kafka_has_a_registry_if_a_test_names_our_fixture(tmp_path, tests, words):
     said = run(tmp_path, tests, ini="kafka_brokers = 1\nkafka_isolation = thread")
     assert all(each in said for each in words), said
+
+
+# --- TLS, logins and ACLs
+
+SECURE_SUITE = """
+    import asyncio
+    import pytest
+    from aiokafka import AIOKafkaProducer
+    from confluent_kafka.admin import AdminClient
+    from kafka import KafkaProducer
+    from barnabas.client import Admin, acls_for
+    from barnabas.cluster.directory.own_secrets import own_access
+
+    @pytest.fixture(scope="module")
+    def admin(kafka, pytestconfig):
+        with Admin(own_access(pytestconfig.pluginmanager.get_plugin("barnabas-fixtures").session_cluster())) as admin:
+            admin.create_user("lasting", "password")
+            admin.create_acls(acls_for("lasting", "read", topic="a"))
+            admin.alter_quota({"producer_byte_rate": 1e9}, user="lasting")
+            yield admin
+
+    @pytest.mark.parametrize("attempt", [1, 2])
+    def test_nothing_stays(attempt, admin, kafka, kafka_client_config):
+        assert [user.name for user in admin.list_users()] == ["admin", "lasting"]
+        assert admin.list_acls() == acls_for("lasting", "read", topic="a")
+        assert [quota.limits for quota in admin.list_quotas()] == [{"producer_byte_rate": 1e9}]
+        assert kafka_client_config("confluent-kafka", "alice")["bootstrap.servers"] == kafka
+        admin.delete_acls(admin.list_acls())
+        admin.create_acls(acls_for("alice", "write", topic="b"))
+        admin.alter_quota({"producer_byte_rate": 5e8, "consumer_byte_rate": 5e8}, user="lasting")
+        admin.alter_quota({"producer_byte_rate": 5e8}, client_id="")
+
+    def test_the_first_user_sees_the_topic(kafka_topic, kafka_client_config):
+        assert kafka_topic in AdminClient(kafka_client_config("confluent-kafka")).list_topics(timeout=60).topics
+        static = kafka_client_config("confluent-kafka", "zoe", listener="sasl_plaintext")
+        assert (static["sasl.password"], AdminClient(static).list_topics(timeout=60).topics) == ("hidden", {})
+
+    def test_an_own_cluster_follows_the_ini_options(kafka_cluster, kafka_topic, kafka_client_config):
+        producer = KafkaProducer(**kafka_client_config("kafka-python"))
+        assert producer.send(kafka_topic, b"x").get(60).offset == 0
+        producer.close()
+        assert list(kafka_cluster.bootstrap_servers) == ["SASL_SSL", "SASL_PLAINTEXT"]
+
+    @pytest.mark.kafka_cluster(brokers=1, secure=False, listeners=[{"name": "mine", "protocol": "SASL_PLAINTEXT"}])
+    def test_a_marker_overrides_them(kafka_cluster, kafka_topic, kafka_client_config):
+        async def main():
+            async with AIOKafkaProducer(**kafka_client_config("aiokafka")) as producer:
+                assert (await producer.send_and_wait(kafka_topic, b"x")).offset == 0
+        asyncio.run(main())
+        assert list(kafka_cluster.bootstrap_servers) == ["PLAINTEXT", "MINE"]
+"""
+
+
+@pytest.mark.long
+def test_the_fixtures_give_secure_clusters_and_leave_no_users_acls_or_quotas(tmp_path):
+    ini = """
+        kafka_brokers = 1
+        kafka_isolation = thread
+        kafka_secure = true
+        kafka_listeners = { protocol = "SASL_PLAINTEXT", users = { zoe = "hidden" } }
+    """
+    report = run(tmp_path, SECURE_SUITE, "-W", "ignore::DeprecationWarning", ini=ini)
+    assert "\n5 passed in " in report, report
+
+
+@pytest.mark.long
+def test_a_wrong_listener_is_reported_without_its_text(tmp_path):
+    report = run(tmp_path, "def test_it(kafka): pass", ini="kafka_listeners = { users = hidden")
+    assert "line 1 of kafka_listeners is no TOML table" in report and "hidden" not in report
