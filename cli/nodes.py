@@ -173,15 +173,15 @@ def _make_secrets(config: "ClusterConfig") -> None:
     print(f"the secrets are in {place}: copy this directory into the data directory of each other machine")
 
 
-def run_in_foreground(formatted: "FormattedCluster", node_id: int) -> int:
-    """Run a node in this process, and return its exit code."""
+def run_in_foreground(formatted: "FormattedCluster", node_id: int, users: dict[str, str] | None = None) -> int:
+    """Run a node in this process, and return its exit code. `users` get these passwords when it serves."""
     from ..cluster.directory.process_registry import forget_myself, record
     from ..cluster.launch.start_topics import creating_topics
     from ..cluster.node import process as node_process
 
     record(formatted.directory, node_id, os.getpid())
     try:
-        with creating_topics(formatted, lambda sentence: print(sentence, flush=True)):
+        with creating_topics(formatted, lambda sentence: print(sentence, flush=True), users or {}):
             return node_process.run_node(formatted, node_id, _Foreground(node_id), foreground=True)
     finally:
         forget_myself(formatted.directory, node_id)

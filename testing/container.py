@@ -8,29 +8,34 @@ import os
 import re
 import warnings
 from collections.abc import Mapping
+from contextlib import ExitStack, closing
 from os import PathLike
-from pathlib import Path
-from typing import NoReturn, Self
+from pathlib import Path, PurePosixPath
+from typing import Any, NoReturn, Self, cast
 
 from msgspec.structs import replace
 
 from ..client.internals.signatures import checked
 from ..client.user_text import read_user_file
 from ..cluster.cluster import Cluster
-from ..cluster.config.addresses import Endpoint
+from ..cluster.config.addresses import Endpoint, free_ports
 from ..cluster.config.link_ports import LOOPBACK
-from ..cluster.config.settings import KAFKA_PORT, ClusterConfig
+from ..cluster.config.settings import KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig
 from ..cluster.directory.layout import LOG_FILE, ClusterRefused
 from ..cluster.launch.backends import NotPossible
 from ..cluster.launch.container_data import name_cluster
-from ..cluster.launch.kafka_environment import read_service
+from ..cluster.launch.kafka_environment import Service, read_service
+from ..cluster.launch.kafka_listeners import PROTOCOLS
 from ..cluster.launch.kafka_variables import config_name
+from ..cluster.launch.readiness import await_user
+from ..cluster.launch.start_topics import set_passwords
 from ..transport.endpoints import host_and_port
+from .container_files import ContainerFiles, Mount
 
 _NO_DOCKER = "the broker is a process on this machine, and there is no Docker"
-_NO_FILES = "the broker has no file system of its own: set configs with `with_env`, keep data with Cluster(data=...)"
+_NO_FILES = "the broker has no file system of its own: give it files before the start, with `with_copy_into_container`"
 _NO_NETWORK = f"the broker listens on {LOOPBACK}, where containers do not reach it: run the image of Barnabas for them"
-_MISLEADING_OPTIONS = ("network", "transferables", "volumes")  # of the constructor and of `with_kwargs`
+_MISLEADING_OPTIONS = ("network", "transferables", "volumes")  # among those for Docker
 _PLACES = {  # configs without an effect here: the broker has its own address and directory
     *("listeners", "host.name", "port", "advertised.listeners", "advertised.host.name", "advertised.port"),
     *("log.dir", "log.dirs", "metadata.log.dir"),
@@ -66,10 +71,12 @@ class KafkaContainer:
         security_protocol: str = "PLAINTEXT",
         *,
         env: Mapping[str, object] | None = None,
+        volumes: object = None,
+        transferables: object = None,
         **kwargs: object,
     ) -> None:
-        if security_protocol != "PLAINTEXT":
-            raise ValueError(f"security_protocol is {security_protocol!r}, but Barnabas supports only 'PLAINTEXT'")
+        if security_protocol not in PROTOCOLS:
+            raise ValueError(f"security_protocol is {security_protocol!r}, expected one of: {', '.join(PROTOCOLS)}")
         self.image = image
         self.port = port
         self.listener_name = listener_name
@@ -79,6 +86,12 @@ class KafkaContainer:
         self._host_port = 0  # 0: a free port
         self._cluster: Cluster | None = None  # None: not running
         self._stopped = False
+        self._mounts: list[Mount] = []
+        self._files: ContainerFiles | None = None  # None: not running
+        for volume in cast(Any, volumes or ()):
+            self.with_volume_mapping(*volume)
+        for transferable in cast(Any, transferables or ()):
+            self.with_copy_into_container(*transferable)
 
     # --- Before the start ---
 
@@ -114,20 +127,56 @@ class KafkaContainer:
         self._host_port = int(port)
         return self
 
+    def with_volume_mapping(self, host: str | PathLike[str], container: str, mode: object = "ro") -> Self:
+        """Let the broker find certificates, password files and JAAS files at the path `container`."""
+        self._mounts.append(Mount("volumes", Path(host).absolute(), PurePosixPath("/", container)))
+        return self
+
+    def with_copy_into_container(
+        self, transferable: object, destination_in_container: str, mode: object = None
+    ) -> Self:
+        """The same for bytes, or for the path of a file or directory. A directory keeps its name in the destination."""
+        if not isinstance(transferable, bytes | Path):
+            raise TypeError(f"transferable has the type {type(transferable).__name__}, expected bytes or a Path")
+        source = transferable if isinstance(transferable, bytes) else transferable.absolute()
+        name = source.name if isinstance(source, Path) and source.is_dir() else ""
+        self._mounts.append(Mount("transferables", source, PurePosixPath("/", destination_in_container, name)))
+        return self
+
     # --- Start and stop ---
 
     def start(self, timeout: float = 30) -> Self:
         """Start the broker, and return when it serves. It waits as long as the start makes progress."""
         if self._cluster is not None:
             return self
-        service = read_service(self._variables())
-        if ignored := sorted({*service.ignored, *self._misleading()}):
-            warnings.warn(f"Barnabas ignores {', '.join(ignored)}", RuntimeWarning, stacklevel=2)
-        node = replace(service.config.nodes[0], kafka=Endpoint(LOOPBACK, self._host_port).plain)
-        cluster = _NamedCluster(config=replace(service.config, nodes=(node,)))
-        cluster.cluster_id = service.cluster_id
-        self._cluster = cluster.start()
+        with ExitStack() as failure:
+            files = failure.enter_context(closing(ContainerFiles(self._mounts)))
+            service = read_service(self._variables(), locate=files.locate, port=self.port)
+            if ignored := sorted({*service.ignored, *self._misleading(), *files.unused()}):
+                warnings.warn(f"Barnabas ignores {', '.join(ignored)}", RuntimeWarning, stacklevel=2)
+            cluster = _NamedCluster(config=replace(service.config, nodes=(self._node(service),)))
+            cluster.cluster_id = service.cluster_id
+            failure.enter_context(cluster)
+            if service.users:
+                with cluster.admin() as admin:
+                    set_passwords(admin, service.users)
+                    await_user(admin, list(service.users)[-1])
+            failure.pop_all()
+        self._cluster, self._files = cluster, files
         return self
+
+    def _node(self, service: Service) -> NodeConfig:
+        [node], [listener] = service.config.nodes, service.listeners
+        place = Endpoint(LOOPBACK, self._host_port)
+        if listener.protocol == "PLAINTEXT":
+            return replace(node, kafka=place.plain)
+        advertised = ""
+        if listener.has_tls:  # certificates for testcontainers have this name
+            [place] = free_ports([place])
+            advertised = f"localhost:{place.port}"
+        return replace(
+            node, kafka=NO_KAFKA_PORT, listeners=(replace(listener, address=place.plain, advertised=advertised),)
+        )
 
     def _misleading(self) -> list[str]:
         """Return the variables and options that ask for an address, a directory or files that the broker lacks."""
@@ -138,20 +187,23 @@ class KafkaContainer:
     def _variables(self) -> dict[str, str]:
         """Return the environment. By default it has the listeners of testcontainers, to which a protocol map refers."""
         given = {name: str(value) for name, value in self.env.items() if value is not None}
-        if "KAFKA_ADVERTISED_LISTENERS" in given or "KAFKA_CFG_ADVERTISED_LISTENERS" in given:
-            return given
-        names = dict.fromkeys((self.listener_name.upper(), "BROKER"))
-        return {
-            "KAFKA_LISTENERS": ",".join(f"{name}://:{KAFKA_PORT}" for name in names),
-            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": ",".join(f"{name}:PLAINTEXT" for name in names),
-            **given,
-        }
+        name = self.listener_name.upper()
+        ports = {"BROKER": KAFKA_PORT + (self.port == KAFKA_PORT), name: self.port}
+        defaults = {"KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER"}
+        if self.security_protocol != "PLAINTEXT" or name in PROTOCOLS:
+            defaults["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] = f"{name}:{self.security_protocol}"
+        if "KAFKA_ADVERTISED_LISTENERS" not in given and "KAFKA_CFG_ADVERTISED_LISTENERS" not in given:
+            defaults["KAFKA_LISTENERS"] = ",".join(f"{each}://:{port}" for each, port in ports.items())
+        return defaults | given
 
     def stop(self, force: bool = True, delete_volume: bool = True) -> None:
         """Stop the broker and delete its data. A second call does nothing."""
         if self._cluster is not None:
             self._cluster.stop()
             self._cluster, self._stopped = None, True
+        if self._files is not None:
+            self._files.close()
+            self._files = None
 
     def __enter__(self) -> Self:
         return self.start()
@@ -174,7 +226,7 @@ class KafkaContainer:
 
     def get_container_host_ip(self) -> str:
         """Return the host at which the broker listens."""
-        return LOOPBACK
+        return LOOPBACK if self._cluster is None else host_and_port(self.get_bootstrap_server())[0]
 
     def get_exposed_port(self, port: int | str) -> int:
         """Return the port at which the broker listens. `port` must be `self.port`."""
@@ -241,14 +293,6 @@ class KafkaContainer:
 
     def with_network(self, network: object) -> NoReturn:
         _refuse("with_network", _NO_NETWORK)
-
-    def with_volume_mapping(self, host: object, container: object, mode: object = "ro") -> NoReturn:
-        _refuse("with_volume_mapping", _NO_FILES)
-
-    def with_copy_into_container(
-        self, transferable: object, destination_in_container: object, mode: object = None
-    ) -> NoReturn:
-        _refuse("with_copy_into_container", _NO_FILES)
 
     def copy_into_container(
         self, transferable: object, destination_in_container: object, mode: object = None

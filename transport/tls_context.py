@@ -50,6 +50,22 @@ def server_contexts(settings: TlsSettings, server: str, log: Callable[[str], Non
     return Reloaded(f"certificates of {server}", [*paths, *settings.password_files], lambda: _context(settings), log)
 
 
+def client_context(settings: TlsSettings, *, check_host: bool) -> ssl.SSLContext:
+    """Return the context of a client that trusts `ca`, or else the system's authorities. It shows `certificate`, unless
+    that is empty. Raises UnusableFile.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = check_host
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    if settings.certificate:
+        _load_own(context, settings)
+    if settings.ca is None:
+        context.load_default_certs()
+    else:
+        _load_authorities(context, settings.ca, settings.ca_password())
+    return context
+
+
 def certificates_in(settings: TlsSettings) -> str:
     """Return the certificates of `certificate` and `ca` in PEM, without keys. Raises UnusableFile."""
     text = _pem(settings.certificate, settings.key_password())

@@ -1,13 +1,14 @@
 """`kafka-broker-api-versions`: lists each broker with the versions of the APIs that it serves."""
 
 import sys
+from argparse import Namespace
 from collections.abc import Sequence
 
-from ...bench.kafka_connection import KafkaConnection
 from ...transport.kafka.api_keys import APIS
 from ...transport.kafka.messages.api_versions import ApiVersionsRequest
 from ...transport.kafka.messages.metadata import MetadataResponseBroker
-from .common import NO_ANSWER, ScriptParser, address_of, first_answer, show
+from .common import NO_ANSWER, ScriptParser, address_of, connect, first_answer, show
+from .logins import LoginRefused
 
 
 def main(words: Sequence[str]) -> int:
@@ -16,22 +17,26 @@ def main(words: Sequence[str]) -> int:
     arguments = parser.parse(words)
     if arguments.bootstrap_server is None:
         parser.error("--bootstrap-server must be specified")
-    answer = first_answer(arguments.bootstrap_server, arguments.timeout)
+    try:
+        answer = first_answer(arguments.bootstrap_server, arguments.timeout, arguments.properties)
+    except LoginRefused as refusal:
+        print(refusal, file=sys.stderr)
+        return 1
     if answer is None:
         print(f"Request METADATA failed on brokers [{', '.join(arguments.bootstrap_server)}]", file=sys.stderr)
         return 1
     connection, brokers = answer
     connection.socket.close()
-    show([_described(broker, arguments.timeout) for broker in brokers])
+    show([_described(broker, arguments) for broker in brokers])
     return 0
 
 
-def _described(broker: MetadataResponseBroker, timeout: float) -> str:
+def _described(broker: MetadataResponseBroker, arguments: Namespace) -> str:
     head = f"{address_of(broker)} (id: {broker.node_id} rack: {broker.rack or 'null'} isFenced: false) ->"
     try:
-        with KafkaConnection(address_of(broker), timeout) as connection:
+        with connect(address_of(broker), arguments.timeout, arguments.properties) as connection:
             served = {api.api_key: api for api in connection.ask(ApiVersionsRequest(), 0).api_keys}
-    except NO_ANSWER as error:
+    except (LoginRefused, *NO_ANSWER) as error:
         return f"{head} ERROR: {error}"
     lines = []
     for key, api in APIS.items():

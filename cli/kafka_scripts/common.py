@@ -2,7 +2,7 @@
 
 import argparse
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import NoReturn
 
@@ -12,9 +12,11 @@ from ...client.user_text import NotText, read_properties
 from ...transport.endpoints import is_address
 from ...transport.kafka.messages.metadata import MetadataRequest, MetadataResponseBroker
 from ...transport.kafka.wire import Malformed
+from .logins import log_in
 
 NO_ANSWER = (OSError, UnicodeError, Closed, Malformed)  # UnicodeError: the name of the host is impossible
-TIMEOUT_MS = 60_000  # Kafka's `default.api.timeout.ms`
+TIMEOUT = "default.api.timeout.ms"
+TIMEOUT_MS = 60_000  # its default in Kafka
 
 
 class ScriptParser(argparse.ArgumentParser):
@@ -25,11 +27,11 @@ class ScriptParser(argparse.ArgumentParser):
         self.add_argument("--bootstrap-server", type=_addresses, metavar="HOST:PORT,...", help="brokers to ask first")
         self.add_argument(
             "--command-config",
-            dest="timeout",
-            type=_timeout,
-            default=TIMEOUT_MS / 1000,
+            dest="properties",
+            type=_properties,
+            default={},
             metavar="FILE",
-            help="properties of the client; `default.api.timeout.ms` limits the wait for a broker",
+            help="properties of the client: TLS, SASL, and `default.api.timeout.ms` for the wait for a broker",
         )
         self.add_argument("--version", action="version", version=f"{__version__} (Barnabas)")
 
@@ -39,7 +41,9 @@ class ScriptParser(argparse.ArgumentParser):
     def parse(self, words: Sequence[str]) -> argparse.Namespace:
         """Parse the arguments. Kafka's long options may also begin with one dash."""
         known = self._option_string_actions
-        return self.parse_args([f"-{word}" if f"-{word.partition('=')[0]}" in known else word for word in words])
+        arguments = self.parse_args([f"-{word}" if f"-{word.partition('=')[0]}" in known else word for word in words])
+        arguments.timeout = int(arguments.properties.get(TIMEOUT, TIMEOUT_MS)) / 1000
+        return arguments
 
 
 def _addresses(text: str) -> list[str]:
@@ -50,25 +54,35 @@ def _addresses(text: str) -> list[str]:
     return places
 
 
-def _timeout(path: str) -> float:
-    """Return the seconds that the client properties in this file allow."""
+def _properties(path: str) -> dict[str, str]:
     try:
         properties = read_properties(path)
     except (OSError, NotText) as error:
         raise argparse.ArgumentTypeError(f"{path} cannot be read: {error}") from None
-    if (protocol := properties.get("security.protocol", "PLAINTEXT")).upper() != "PLAINTEXT":
-        raise argparse.ArgumentTypeError(f"security.protocol is {protocol}, but Barnabas supports only PLAINTEXT")
-    timeout = properties.get("default.api.timeout.ms", str(TIMEOUT_MS))
+    timeout = properties.get(TIMEOUT, str(TIMEOUT_MS))
     if not (timeout.isascii() and timeout.isdecimal() and len(timeout) <= 10):
         raise argparse.ArgumentTypeError(f"default.api.timeout.ms is {timeout!r}, expected a whole number")
-    return int(timeout) / 1000
+    return properties
 
 
-def first_answer(places: Sequence[str], timeout: float) -> tuple[KafkaConnection, list[MetadataResponseBroker]] | None:
-    """Try each address once. Return the first connection that answers and the brokers that it names, or None."""
+def connect(place: str, timeout: float, properties: Mapping[str, str]) -> KafkaConnection:
+    """Return a connection that is ready for requests. Raises LoginRefused, or one of NO_ANSWER."""
+    with ExitStack() as failure:
+        connection = failure.enter_context(KafkaConnection(place, max(timeout, 0.001)))
+        log_in(connection, place, properties)
+        failure.pop_all()
+    return connection
+
+
+def first_answer(
+    places: Sequence[str], timeout: float, properties: Mapping[str, str]
+) -> tuple[KafkaConnection, list[MetadataResponseBroker]] | None:
+    """Try each address once. Return the first connection that answers and the brokers that it names, or None. Raises
+    LoginRefused.
+    """
     for place in places:
         with suppress(*NO_ANSWER), ExitStack() as failure:
-            connection = failure.enter_context(KafkaConnection(place, max(timeout, 0.001)))
+            connection = failure.enter_context(connect(place, timeout, properties))
             if brokers := connection.ask(MetadataRequest(topics=[], allow_auto_topic_creation=False)).brokers:
                 failure.pop_all()
                 return connection, brokers

@@ -9,6 +9,8 @@ from typing import Protocol
 
 from ...actors.errors import ErrorCode
 from ...bench.kafka_connection import KafkaConnection
+from ...cluster.config.toml_files import ConfigError
+from ...cluster.launch.container_data import container_service
 from ...storage.uuids import format_uuid
 from ...transport.kafka.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
 from ...transport.kafka.messages.create_topics import (
@@ -27,6 +29,7 @@ from ...transport.kafka.messages.describe_topic_partitions import Cursor, Descri
 from ...transport.kafka.messages.describe_topic_partitions import DescribeTopicPartitionsResponsePartition as Partition
 from ...transport.kafka.messages.describe_topic_partitions import DescribeTopicPartitionsResponseTopic as Topic
 from .common import NO_ANSWER, TIMEOUT_MS, ScriptParser, address_of, first_answer, show
+from .logins import LoginRefused
 
 RETRY_SECONDS = 0.1
 TOPIC_RESOURCE = 2
@@ -66,7 +69,7 @@ def main(words: Sequence[str]) -> int:
     try:
         with _connected(arguments) as connection:
             lines = list(arguments.action(connection, arguments))
-    except (Failed, *NO_ANSWER) as error:
+    except (Failed, LoginRefused, *NO_ANSWER) as error:
         show([f"Error while executing topic command : {error}"])
         return 1
     if lines:
@@ -118,11 +121,11 @@ def _connected(arguments: argparse.Namespace) -> KafkaConnection:
     deadline = time.monotonic() + arguments.timeout
     while True:
         tried = places
-        answer = first_answer(tried, deadline - time.monotonic())
+        answer = first_answer(tried, deadline - time.monotonic(), arguments.properties)
         if answer is not None and arguments.bootstrap_server:
             answer[0].socket.close()
             tried = [address_of(broker) for broker in answer[1]]
-            answer = first_answer(tried, deadline - time.monotonic())
+            answer = first_answer(tried, deadline - time.monotonic(), arguments.properties)
         if answer is not None:
             answer[0].socket.settimeout(TIMEOUT_MS / 1000)
             return answer[0]
@@ -132,12 +135,8 @@ def _connected(arguments: argparse.Namespace) -> KafkaConnection:
 
 
 def _own_broker() -> str:
-    from ...cluster.config.loading import ConfigError
-    from ...cluster.launch.container_data import mounted_properties
-    from ...cluster.launch.kafka_environment import read_service
-
     try:
-        return read_service(os.environ, mounted_properties(os.environ)).listeners[0].address.replace("*", "127.0.0.1")
+        return container_service(os.environ).listeners[0].address.replace("*", "127.0.0.1")
     except ConfigError as error:
         raise Failed(error) from None
 

@@ -4,7 +4,7 @@
 an error message shows after "expected".
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from pathlib import Path
 from typing import Annotated, Literal
@@ -205,6 +205,10 @@ class Listener(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tr
 
     def __repr__(self) -> str:
         return f"Listener({self.name!r}, {self.address!r}, {self.advertised!r}, {self.protocol!r})"  # without secrets
+
+    def __iter__(self) -> Iterator[str]:
+        """In release 0.2.0 a listener is a tuple of these three, which programs may unpack."""
+        return iter((self.name, self.address, self.advertised))
 
     @property
     def has_tls(self) -> bool:

@@ -16,12 +16,12 @@ from ...storage.identity import IDENTITY, DirectoryIdentity
 from ..config.addresses import Endpoint, free_ports
 from ..config.link_ports import LOOPBACK
 from ..config.overrides import with_registry
-from ..config.settings import ClusterConfig, NodeConfig
+from ..config.settings import NO_KAFKA_PORT, ClusterConfig, NodeConfig
 from ..config.toml_files import ConfigError
 from ..directory.formatting import data_names, identity_in, make_identity, new_id
 from ..directory.layout import RUNTIME_FILE, ClusterRefused, FormattedCluster, Listener, read_formatted
 from ..directory.process_registry import living
-from .kafka_environment import Service
+from .kafka_environment import Service, read_service
 from .kafka_variables import Setting
 from .supervisor import prepare
 
@@ -51,12 +51,22 @@ PROPERTY_FILES = (
 
 
 class _ContainerCluster(FormattedCluster, frozen=True):
-    """A cluster whose broker has the listeners of the environment. They are not stored: each start reads them."""
+    """A cluster whose broker has the listeners of the environment. Each start reads them again."""
 
     listeners: tuple[Listener, ...] = ()
 
     def listeners_of(self, node: NodeConfig) -> tuple[Listener, ...]:
         return self.listeners
+
+
+def container_service(environment: Mapping[str, str]) -> Service:
+    """Return the broker that the variables and files of this container describe. Raises OSError or ConfigError."""
+    root = environment.get(IMAGE_ROOT) or "/"
+
+    def locate(path: str) -> str:
+        return str(Path(root, path.lstrip("/")) if os.path.isabs(path) else Path(path).absolute())
+
+    return read_service(environment, mounted_properties(environment), locate)
 
 
 def mounted_properties(environment: Mapping[str, str]) -> dict[str, Setting]:
@@ -116,7 +126,13 @@ def prepare_broker(
         if stored is None or registry.id not in stored.directories:
             _forget_registry(data / REGISTRY)
     first = service.listeners[0]
-    formatted = _prepared(config, replace(node, kafka=first.address, advertised=first.advertised), service.listeners)
+    if all(listener.protocol == "PLAINTEXT" for listener in service.listeners):
+        node = replace(node, kafka=first.address, advertised=first.advertised)
+    elif config.level == 1:
+        raise ClusterRefused(f"the cluster in {data} is pinned to level 1, which has no TLS and no logins.")
+    else:  # all are stored: a command such as `restart` must not open a port without its login
+        node = replace(node, kafka=NO_KAFKA_PORT, listeners=service.listeners)
+    formatted = _prepared(config, node, service.listeners)
     return _ContainerCluster(**asdict(formatted), listeners=service.listeners)
 
 
@@ -167,7 +183,7 @@ def _is_outdated(stored: FormattedCluster, node: NodeConfig, identity: Directory
 
 
 def _prepared(config: ClusterConfig, node: NodeConfig, listeners: tuple[Listener, ...]) -> FormattedCluster:
-    """Format the cluster. The configuration has only the first listener, so a free port may be that of another."""
+    """Format the cluster. The configuration may have only the first listener, and a free port be that of another."""
     nodes = (node, *config.nodes[1:])
     formatted = prepare(replace(config, nodes=nodes))
     taken = [Endpoint(LOOPBACK, int(listener.address.rpartition(":")[2])) for listener in listeners]

@@ -5,7 +5,8 @@ because each of them would become a cluster of its own.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from os.path import abspath
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -16,8 +17,17 @@ from ..config.loading import ConfigError, local
 from ..config.overrides import with_broker_configs, with_topics
 from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.layout import Listener
-from .kafka_listeners import read_listeners
-from .kafka_variables import CLUSTER_IDS, CREATE_TOPICS, SEPARATOR, Setting, items, read_settings, whole
+from .kafka_listeners import inter_broker_name, read_listeners
+from .kafka_variables import (
+    CLUSTER_IDS,
+    CREATE_TOPICS,
+    SEPARATOR,
+    Setting,
+    items,
+    read_settings,
+    refuse_security,
+    whole,
+)
 
 FIRST_IDS = (0, 1, 1001)
 """The ids that an only broker has. With ZooKeeper nothing else tells whether there are more. Kafka generates 1001."""
@@ -35,25 +45,64 @@ class Service(NamedTuple):
     zookeeper: bool  # whether the environment names a ZooKeeper
     harmless: list[str]  # variables of broker configs without an effect
     ignored: list[str]  # variables that are not broker configs
+    users: dict[str, str]  # the passwords of SCRAM users, which the start must create
+    closed: list[str]  # a sentence for each listener that is not opened
+
+    def __repr__(self) -> str:
+        return f"Service({self.listeners})"  # without passwords
 
 
-def read_service(environment: Mapping[str, str], properties: Mapping[str, Setting] | None = None) -> Service:
-    """Read the variables, and the `properties` of a mounted file. Raises ConfigError."""
-    settings, ignored = read_settings(environment, properties or {})
-    listeners = read_listeners(settings)
+def read_service(
+    environment: Mapping[str, str],
+    properties: Mapping[str, Setting] | None = None,
+    locate: Callable[[str], str] = abspath,
+    port: int | None = None,
+) -> Service:
+    """Read the variables, and the `properties` of a mounted file. `locate` finds a file of the container on this
+    machine. With `port`, there is only one listener: if possible, the one at that port. Raises ConfigError.
+    """
+    settings, security, of_nodes, ignored = read_settings(environment, properties or {})
+    listeners, protocols = read_listeners(settings)
+    between_brokers = inter_broker_name(settings, environment)
+    if port is not None:
+        listeners = [min(listeners, key=lambda each: (each.endpoint.port != port, each.name == between_brokers))]
     rack = settings.get("broker.rack")
     node = NodeConfig(id=_node_id(settings), rack=None if rack is None else rack.value)
     _refuse_several_nodes(settings, node.id)
     rows = {name: row for name in settings if (row := row_of(name)) is not None and not row.node}
     config = with_broker_configs(replace(local(1), nodes=(node,)), {name: settings[name].value for name in rows})
+    harmless = [settings[name].source for name, row in rows.items() if row.verdict is Verdict.HARMLESS]
+    users: dict[str, str] = {}
+    closed: list[str] = []
+    if set(protocols.values()) == {"PLAINTEXT"}:
+        refuse_security(environment, security)
+        for name, setting in security.items():
+            (harmless if row_of(name) else ignored).append(setting.source)
+    else:
+        from .kafka_security import SecuritySettings
+
+        given, wanted, listeners = SecuritySettings(security, protocols, locate), listeners, []
+        for listener in wanted:
+            try:
+                complete, scram = given.complete(listener, config)
+            except ConfigError as error:
+                if listener.name != between_brokers or listener.protocol == "PLAINTEXT" or len(wanted) == 1:
+                    raise
+                closed.append(f"{listener.name} is for other brokers, and stays closed: {error}")
+            else:
+                listeners.append(complete)
+                users |= scram
+        harmless += given.unused()
     return Service(
         _with_listed_topics(config, environment),
-        listeners,
+        tuple(listeners),
         _log_dir(settings),
         _cluster_id(environment),
         "zookeeper.connect" in settings,
-        sorted(settings[name].source for name, row in rows.items() if row.verdict is Verdict.HARMLESS),
-        ignored,
+        sorted([*harmless, *of_nodes]),
+        sorted(ignored),
+        users,
+        closed,
     )
 
 

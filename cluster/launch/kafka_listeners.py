@@ -2,26 +2,27 @@
 
 import socket
 from collections.abc import Mapping
+from typing import cast, get_args
 
 from ...transport.endpoints import EVERY_INTERFACE
 from ..config.addresses import Endpoint, parse_address
-from ..config.settings import KAFKA_PORT
+from ..config.settings import KAFKA_PORT, SecurityProtocol
 from ..config.toml_files import ConfigError
 from ..directory.layout import Listener
 from .kafka_variables import BITNAMI, Setting, items, whole
 
 PLAINTEXT = "PLAINTEXT"
-SECURED = {"SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+PROTOCOLS = get_args(SecurityProtocol)
 
 
-def read_listeners(settings: Mapping[str, Setting]) -> tuple[Listener, ...]:
-    """Return the listeners for clients, at least one. Raises ConfigError."""
+def read_listeners(settings: Mapping[str, Setting]) -> tuple[list[Listener], dict[str, SecurityProtocol]]:
+    """Return the listeners for clients, at least one, and the protocols of all listeners. Raises ConfigError."""
     advertised = _endpoints(settings.get("advertised.listeners"))
     bound = _endpoints(settings.get("listeners")) or _default_listeners(settings, advertised)
     if unknown := advertised.keys() - bound.keys():
         source = settings["advertised.listeners"].source
         raise ConfigError(f"{source} has the listener {min(unknown)}, expected one of: {', '.join(bound)}.")
-    _refuse_secured(bound, settings)
+    protocols = _protocols(bound, settings)
     controllers = items(settings.get("controller.listener.names")) or ["CONTROLLER"]
     for name in (*controllers, *items(settings.get("control.plane.listener.name"))):
         bound.pop(name.upper(), None)
@@ -31,13 +32,21 @@ def read_listeners(settings: Mapping[str, Setting]) -> tuple[Listener, ...]:
         name = PLAINTEXT if PLAINTEXT in bound else next(iter(bound))
         host = "localhost" if bound[name].is_wildcard and "listeners" not in settings else bound[name].host
         advertised = {name: _older_form(settings, "advertised.", Endpoint(host, bound[name].port))}
-    return tuple(_listener(name, endpoint, advertised.get(name, endpoint)) for name, endpoint in bound.items())
+    return [_listener(name, at, advertised.get(name, at), protocols[name]) for name, at in bound.items()], protocols
 
 
-def _listener(name: str, bound: Endpoint, told: Endpoint) -> Listener:
+def inter_broker_name(settings: Mapping[str, Setting], environment: Mapping[str, str]) -> str:
+    """Return the name of the listener that other brokers would use."""
+    name = settings.get("inter.broker.listener.name")
+    protocols = (environment.get(f"{prefix}SECURITY_INTER_BROKER_PROTOCOL", "") for prefix in (BITNAMI, "KAFKA_"))
+    return (name.value if name else next(filter(None, protocols), PLAINTEXT)).strip().upper()
+
+
+def _listener(name: str, bound: Endpoint, told: Endpoint, protocol: SecurityProtocol) -> Listener:
     """As in Java, each way to write "all interfaces" means both address families."""
     address = Endpoint(EVERY_INTERFACE, bound.port) if bound.is_wildcard else bound
-    return Listener(name, address.plain, f"{socket.gethostname() if told.is_wildcard else told.host}:{told.port}")
+    host = socket.gethostname() if told.is_wildcard else told.host
+    return Listener(name, address.plain, f"{host}:{told.port}", protocol)
 
 
 def _default_listeners(settings: Mapping[str, Setting], advertised: Mapping[str, Endpoint]) -> dict[str, Endpoint]:
@@ -75,10 +84,11 @@ def _endpoints(setting: Setting | None) -> dict[str, Endpoint]:
     return found
 
 
-def _refuse_secured(bound: Mapping[str, Endpoint], settings: Mapping[str, Setting]) -> None:
+def _protocols(bound: Mapping[str, Endpoint], settings: Mapping[str, Setting]) -> dict[str, SecurityProtocol]:
     pairs = (item.upper().partition(":") for item in items(settings.get("listener.security.protocol.map")))
-    protocols = {name.strip(): protocol.strip() for name, _, protocol in pairs}
-    for name in bound:
-        protocol = protocols.get(name, name if name in SECURED else PLAINTEXT)
-        if protocol != PLAINTEXT:
-            raise ConfigError(f"the listener {name} uses {protocol}, but Barnabas supports only {PLAINTEXT}.")
+    mapped = {name.strip(): protocol.strip() for name, _, protocol in pairs}
+    protocols = {name: mapped.get(name, name if name in PROTOCOLS else PLAINTEXT) for name in bound}
+    for name, protocol in protocols.items():
+        if protocol not in PROTOCOLS:
+            raise ConfigError(f"the listener {name} uses {protocol!r}, expected one of: {', '.join(PROTOCOLS)}.")
+    return cast(dict[str, SecurityProtocol], protocols)

@@ -24,13 +24,13 @@ _JAVA = re.compile(r"(HEAP_|JVM_PERFORMANCE_|JMX_)?OPTS")
 _HARMLESS = re.compile(
     r"HOST_NAME|(HOST_)?PORT|DEBUG|(LOG4J|JMX|METRICS?|CUB|SCHEMA_CACHE|THREAD_POOL|LEADER_(CONNECT|READ))_\w+"
     r"|KAFKASTORE_(TOPIC_REPLICATION_FACTOR|(INIT_)?TIMEOUT(_MS)?|GROUP_ID|WRITE_MAX_RETRIES)"
+    r"|KAFKASTORE_(SECURITY_PROTOCOL|(SASL|SSL)_\w+)"  # the registry uses the native port of its broker
     r"|(SCHEMA_REGISTRY_)?GROUP_ID|COMPRESSION_ENABLE|IDLE_TIMEOUT_MS|SHUTDOWN_GRACEFUL_MS|REQUEST_LOGGER_NAME"
 )
 _NO_SECURITY = "it has no encryption or authentication"
 _LEVEL = "set the level with `PUT /config`"
 _FIXED = {  # the only value that the registry has, and what to say about another
     "KAFKASTORE_TOPIC": ("_schemas", "it has no other topic"),
-    "KAFKASTORE_SECURITY_PROTOCOL": ("PLAINTEXT", _NO_SECURITY),
     "INTER_INSTANCE_PROTOCOL": ("http", _NO_SECURITY),
     "SCHEMA_REGISTRY_INTER_INSTANCE_PROTOCOL": ("http", _NO_SECURITY),
     "AUTHENTICATION_METHOD": ("NONE", _NO_SECURITY),
@@ -90,8 +90,8 @@ def _check_servers(servers: Setting | None, listeners: Sequence[Listener]) -> No
     for item in items(servers):
         scheme, _, address = item.rpartition("://")
         endpoint = parse_address(address)
-        if re.match("(?i)SSL|SASL", scheme):
-            raise ConfigError(f"{PREFIX}{SERVERS} has {item!r}, but Barnabas supports only PLAINTEXT.")
+        if re.match("(?i)SSL|SASL", scheme) and all(each.protocol != scheme.upper() for each in listeners):
+            raise ConfigError(f"{PREFIX}{SERVERS} has {item!r}, but no listener of this container uses {scheme}.")
         if address.lower() not in own and not (endpoint and endpoint.is_loopback and endpoint.port in ports):
             raise ConfigError(
                 f"{PREFIX}{SERVERS} has {item!r}, which is not a listener of this container, but the registry runs "

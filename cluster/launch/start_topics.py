@@ -1,11 +1,11 @@
-"""Creates the topics that a configuration lists, when its cluster has started, and before them the first user.
+"""Creates the topics that a configuration lists, when its cluster has started, and before them its users.
 
 A start creates each listed topic that does not exist, as any admin client would. It never changes a topic that exists.
 """
 
 import os
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import NamedTuple, NoReturn
 
@@ -42,6 +42,16 @@ def create_all(admin: Admin, formatted: FormattedCluster) -> Created:
     if existed:
         created.differences.append(f"the super user {FIRST_USER} exists already: a start does not change its password.")
     return created
+
+
+def set_passwords(admin: Admin, users: Mapping[str, str]) -> None:
+    """Give these users their passwords, and create the missing ones. Raises ClusterRefused."""
+    try:
+        existing = {user.name for user in admin.list_users()} if users else set()
+        for name, password in users.items():
+            (admin.set_password if name in existing else admin.create_user)(name, password)
+    except (BarnabasError, ValueError) as error:
+        raise ClusterRefused(f"the users for SCRAM cannot be created: {str(error).removesuffix('.')}.") from None
 
 
 def create_topics(admin: Admin, topics: tuple[Topic, ...]) -> Created:
@@ -104,16 +114,20 @@ def _be_child(formatted: FormattedCluster, writing: int) -> NoReturn:
 
 
 @contextmanager
-def creating_topics(formatted: FormattedCluster, say: Callable[[str], None]) -> Iterator[None]:
+def creating_topics(
+    formatted: FormattedCluster, say: Callable[[str], None], users: Mapping[str, str] = {}
+) -> Iterator[None]:
     """Create the topics in a thread, beside a node that runs on its own. The other nodes may start much later, so the
     thread tries again until the `with` statement ends. `say` gets a sentence for each topic and each new obstacle.
+    Before the topics, `users` get these passwords.
     """
-    if not has_work(formatted):
+    if not users and not has_work(formatted):
         yield
         return
     ended = threading.Event()
     with Admin(own_access(formatted)) as admin:
-        thread = threading.Thread(target=_keep_trying, args=(formatted, admin, ended, say), name="topics", daemon=True)
+        arguments = (formatted, users, admin, ended, say)
+        thread = threading.Thread(target=_keep_trying, args=arguments, name="topics", daemon=True)
         thread.start()
         try:
             yield
@@ -122,17 +136,26 @@ def creating_topics(formatted: FormattedCluster, say: Callable[[str], None]) -> 
     thread.join()
 
 
-def _keep_trying(formatted: FormattedCluster, admin: Admin, ended: threading.Event, say: Callable[[str], None]) -> None:
+def _keep_trying(
+    formatted: FormattedCluster,
+    users: Mapping[str, str],
+    admin: Admin,
+    ended: threading.Event,
+    say: Callable[[str], None],
+) -> None:
     _await_brokers(admin, len(formatted.config.brokers) if formatted.config.topics else 1, ended)
     said = ""
     while not ended.is_set():
         try:
+            set_passwords(admin, users)
             created = create_all(admin, formatted)
         except ClusterRefused as refusal:
             if str(refusal) != said and not ended.is_set():
                 say(said := str(refusal))
             ended.wait(RETRY_SECONDS)
         else:
+            if users:
+                say(f"users for SCRAM: {', '.join(map(repr, users))}")
             for sentence in (*(f"created topic {name}" for name in created.names), *created.differences):
                 say(sentence)
             return

@@ -70,7 +70,7 @@ def _tokens(config: ClusterConfig, listener: Listener, log: Callable[[str], None
     path = listener.jwks
     assert path is not None, "the configuration was checked"
     keys = Reloaded(
-        f"JWKS file of the listener {listener.name}", [path], lambda: signing_keys(_text_of(path), path), log
+        f"JWKS file of the listener {listener.name}", [path], lambda: signing_keys(text_of(path), path), log
     )
     skew_s, claim = (_value(config, f"sasl.oauthbearer.{name}") for name in ("clock.skew.seconds", "sub.claim.name"))
     return TokenCheck(keys, listener.audience, listener.issuer, int(skew_s), claim)
@@ -78,16 +78,17 @@ def _tokens(config: ClusterConfig, listener: Listener, log: Callable[[str], None
 
 def _users_in(path: str | None) -> dict[str, str]:
     try:
-        return {} if path is None else plain_users(_text_of(path))
+        return {} if path is None else plain_users(text_of(path))
     except ValueError as error:
         raise UnusableFile(f"{path} is not a JAAS file for PLAIN: {error}") from None
 
 
 def _password_in(path: str | None) -> str:
-    return "" if path is None else _text_of(path).partition("\n")[0]
+    return "" if path is None else text_of(path).partition("\n")[0]
 
 
-def _text_of(path: str) -> str:
+def text_of(path: str) -> str:
+    """Return the text of a user's file. Raises UnusableFile."""
     try:
         return read_user_file(path)
     except OSError as error:

@@ -6,6 +6,7 @@ The names of containers are replaced by loopback addresses, and their ports by f
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -18,6 +19,9 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from barnabas.cli import main
 from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.shipped import CONFIGS
+from barnabas.cluster.directory.layout import read_formatted
+from support.certificates import Authority
+from support.logins import LIBRARIES, round_trip, settings
 from support.real_clusters import home
 
 RECIPE = (CONFIGS / "examples" / "Containerfile").read_text()
@@ -197,12 +201,69 @@ def test_the_example_keeps_its_records_over_a_restart_and_its_check_waits_for_th
         assert image.write_through_each_listener(1) == [2, 3]
 
 
-def test_a_mounted_file_that_asks_for_sasl_stops_the_start(image):
+def test_a_mounted_file_that_asks_for_tls_without_a_keystore_stops_the_start(image):
     path = image.root / "bitnami/kafka/config/server.properties"
     path.parent.mkdir()
-    path.write_text("listeners=SASL_PLAINTEXT://:9092\n")
-    assert image.run() == (
-        1,
-        "barnabas: the listener SASL_PLAINTEXT uses SASL_PLAINTEXT, but Barnabas supports only PLAINTEXT.\n",
-    )
+    path.write_text("listeners=SSL://:9092\n")
+    code, said = image.run()
+    assert code == 1 and said.startswith("barnabas: the listener SSL uses SSL, expected a keystore")
     assert not os.listdir(image.root / "var/lib/barnabas")
+
+
+# --- TLS and logins
+
+
+@pytest.mark.long
+def test_a_service_whose_only_listener_has_a_login(image, tmp_path):
+    authority, certs = Authority(tmp_path), image.root / "opt/bitnami/kafka/config/certs"
+    server, port = authority.server(), image.outside.port
+    certs.mkdir(parents=True)
+    shutil.copy(server.certificate, certs / "kafka.keystore.pem")
+    shutil.copy(server.key, certs / "kafka.keystore.key")
+    image.configure("""
+        KAFKA_CFG_LISTENERS=SASL_SSL://127.0.0.1:9092,CONTROLLER://:9093
+        KAFKA_CFG_ADVERTISED_LISTENERS=SASL_SSL://localhost:9092
+        KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SASL_PLAINTEXT,SASL_SSL:SASL_SSL
+        KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL=PLAIN KAFKA_CONTROLLER_PASSWORD=hidden-c KAFKA_TLS_TYPE=PEM
+        KAFKA_CLIENT_USERS=guest,boss KAFKA_CLIENT_PASSWORDS=hidden-g,hidden-b KAFKA_CFG_SUPER_USERS=User:boss
+        KAFKA_CFG_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    """)
+    client, topics = tmp_path / "client.properties", ("kafka-topics", "--bootstrap-server", "localhost:9092")
+
+    def as_user(name, password, trusted=authority.ca):
+        client.write_text(
+            f"security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nssl.truststore.location={trusted}\n"
+            f'sasl.jaas.config=a.ScramLoginModule required username="{name}" password="{password}";'
+        )
+        return image.run(*topics, "--list", "--command-config", f"../{client.name}")
+
+    with image.serving("users for SCRAM: 'guest', 'boss'"):
+        assert image.run(*topics, "--create", "--topic", "orders") == (0, "Created topic orders.\n")
+        assert image.run(*json.loads(re.search(r"test: (.*)", COMPOSE)[1])[1:]) == (0, "orders\n")
+        assert "Produce(0)" in image.run("kafka-broker-api-versions", *topics[1:])[1]
+        assert (as_user("boss", "hidden-b"), as_user("guest", "hidden-g")) == ((0, "orders\n"), (0, "\n"))
+        assert "Invalid username or password" in as_user("boss", "wrong")[1]
+        assert "SSL handshake failed" in as_user("boss", "hidden-b", Authority(tmp_path, "other").ca)[1]
+        for library, mechanism in zip(LIBRARIES, ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"), strict=True):
+            round_trip(library, settings(library, f"localhost:{port}", authority.ca, (mechanism, "boss", "hidden-b")))
+    data = image.root / "var/lib/barnabas"
+    [node] = read_formatted(data).config.nodes
+    assert node.endpoint.is_loopback and node.broadcast_endpoint.is_loopback
+    assert node.kafka_endpoint is None and [listener.protocol for listener in node.listeners] == ["SASL_SSL"]
+    assert "hidden-" not in image.log + (data / "cluster.json").read_text()
+
+
+@pytest.mark.long
+def test_the_health_check_shows_the_certificate_of_its_broker(image, tmp_path):
+    authority, secrets = Authority(tmp_path), image.root / "etc/kafka/secrets"
+    secrets.mkdir(parents=True)
+    shutil.copy(authority.server().pkcs12("hidden"), secrets / "key.p12")
+    shutil.copy(authority.truststore("hidden"), secrets / "trust.p12")
+    (secrets / "password").write_text("hidden\n")
+    image.configure("""
+        KAFKA_LISTENERS=SSL://127.0.0.1:9092 KAFKA_SSL_CLIENT_AUTH=required KAFKA_SECURITY_INTER_BROKER_PROTOCOL=SSL
+        KAFKA_SSL_KEYSTORE_FILENAME=key.p12 KAFKA_SSL_KEYSTORE_CREDENTIALS=password KAFKA_CREATE_TOPICS=orders
+        KAFKA_SSL_TRUSTSTORE_FILENAME=trust.p12 KAFKA_SSL_TRUSTSTORE_CREDENTIALS=password
+    """)
+    with image.serving("created topic orders"):
+        assert image.run(*json.loads(re.search(r"test: (.*)", COMPOSE)[1])[1:]) == (0, "orders\n")

@@ -98,11 +98,11 @@ def test_without_a_broker_both_fail(tmp_path, capsys):
         ("--bootstrap-server SERVER", "one of the arguments"),
         ("--bootstrap-server SERVER --create", "--topic must be specified"),
         ("--bootstrap-server SERVER --alter --topic a --partitions 2 --config a=b", "only for --create"),
-        ("--bootstrap-server SERVER --list --command-config FILE", "security.protocol is SASL_SSL"),
+        ("--bootstrap-server SERVER --list --command-config FILE", "expected a whole number"),
     ],
 )
 def test_wrong_usage_ends_with_1(server, tmp_path, capsys, words, sentence):
-    (tmp_path / "client").write_text("security.protocol=SASL_SSL")
+    (tmp_path / "client").write_text("default.api.timeout.ms=soon")
     with pytest.raises(SystemExit) as ended:
         topics.main(words.replace("SERVER", server).replace("FILE", str(tmp_path / "client")).split())
     assert ended.value.code == 1 and sentence in capsys.readouterr().err

@@ -11,6 +11,8 @@ from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
 from barnabas.cluster.config.loading import ConfigError
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.testing import KafkaContainer
+from support.certificates import Authority
+from support.logins import LIBRARIES, round_trip, settings
 from support.real_clusters import eventually
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "containers.md"
@@ -37,7 +39,8 @@ def test_the_methods_are_those_of_testcontainers():
     for name, member in members(theirs).items():
         assert type(ours[name]) is type(member)
         assert isinstance(member, property) or parameters(ours[name]) == parameters(member), name
-    assert [one for one in parameters(KafkaContainer.__init__) if one[0] != "env"] == parameters(theirs.__init__)
+    of_base = ("env", "volumes", "transferables")
+    assert [one for one in parameters(KafkaContainer.__init__) if one[0] not in of_base] == parameters(theirs.__init__)
 
 
 def test_each_method_does_what_the_page_says():
@@ -88,11 +91,56 @@ def test_variables_come_from_a_file(tmp_path):
 def test_what_the_broker_cannot_do_is_refused():
     with pytest.raises(TypeError, match="key"):
         KafkaContainer().with_env(5, "x")
-    with pytest.raises(ValueError, match="supports only 'PLAINTEXT'"):
-        KafkaContainer(security_protocol="SASL_SSL")
+    with pytest.raises(ValueError, match="expected one of: PLAINTEXT, SSL"):
+        KafkaContainer(security_protocol="SASL")
     with pytest.raises(ConfigError, match="uses SSL"):
         KafkaContainer(listener_name="OUT").with_env("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "OUT:SSL").start()
     with pytest.raises(ValueError, match="port 2181 is not exposed, expected 9093"):
         KafkaContainer().get_exposed_port(2181)
     with pytest.raises(ValueError, match="expected a port"):
         KafkaContainer().with_bind_ports(9093, 65536)
+
+
+@pytest.mark.long
+def test_users_come_from_variables_and_from_a_copied_file():
+    container = KafkaContainer(listener_name="OUTSIDE", security_protocol="SASL_PLAINTEXT")
+    container.with_env("KAFKA_LISTENER_NAME_OUTSIDE_PLAIN_SASL_JAAS_CONFIG", 'a.PlainLoginModule required user_a="1";')
+    container.with_env("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config=/etc/kafka/jaas.conf")
+    text = b'KafkaServer { a.ScramLoginModule required username="b" password="2"; };'
+    logins = [("PLAIN", "a", "1"), ("SCRAM-SHA-256", "b", "2"), ("SCRAM-SHA-512", "b", "2")]
+    with container.with_copy_into_container(text, "/etc/kafka/jaas.conf"):
+        copy = Path(container._files.locate("/etc/kafka/jaas.conf"))
+        for library, login in zip(LIBRARIES, logins, strict=True):
+            round_trip(library, settings(library, container.get_bootstrap_server(), login=login))
+        wrong = settings("confluent-kafka", container.get_bootstrap_server(), login=("PLAIN", "a", "2"))
+        with pytest.raises(PermissionError):
+            round_trip("confluent-kafka", wrong, "orders")
+    assert not copy.exists()
+
+
+@pytest.mark.long
+def test_stores_come_from_a_volume(tmp_path):
+    authority = Authority(tmp_path)
+    container = KafkaContainer(security_protocol="SSL", volumes=[(tmp_path, "/etc/kafka/secrets", "ro")]).with_envs(
+        KAFKA_SSL_KEYSTORE_FILENAME=Path(authority.server().pkcs12("hidden")).name,
+        KAFKA_SSL_KEYSTORE_PASSWORD="hidden",
+        KAFKA_SSL_TRUSTSTORE_LOCATION=f"/etc/kafka/secrets/{Path(authority.ca).name}",
+        KAFKA_SSL_CLIENT_AUTH="required",
+        KAFKA_AUTHORIZER_CLASS_NAME="kafka.security.authorizer.AclAuthorizer",
+        KAFKA_SUPER_USERS="User:CN=alice",
+    )
+    with container:
+        servers, alice = container.get_bootstrap_server(), authority.issue("CN=alice")
+        assert servers == f"{container.get_container_host_ip()}:{container.get_exposed_port(9093)}"
+        for library in LIBRARIES:
+            round_trip(library, settings(library, servers, authority.ca, certificate=alice))
+        bob = AdminClient(settings("confluent-kafka", servers, authority.ca, certificate=authority.issue("CN=bob")))
+        assert bob.list_topics(timeout=60).topics == {}
+
+
+def test_jks_is_refused_with_the_command_that_converts_it(tmp_path):
+    (tmp_path / "broker.jks").write_bytes(b"\xfe\xed\xfe\xed")
+    container = KafkaContainer(security_protocol="SSL").with_copy_into_container(tmp_path, "/in")
+    container.with_env("KAFKA_SSL_KEYSTORE_LOCATION", f"/in/{tmp_path.name}/broker.jks")
+    with pytest.raises(ConfigError, match=f"keytool -importkeystore -srckeystore {tmp_path}/broker.jks"):
+        container.start()

@@ -46,7 +46,8 @@ def service(variables):
     ],
 )
 def test_listeners(variables, listener):
-    assert service(variables).listeners == (Listener(*listener.split()),)
+    [(name, address, advertised)] = found = service(variables).listeners  # as release 0.2.0 allows
+    assert found == (Listener(*listener.split()),) == (Listener(name, address, advertised),)
 
 
 @pytest.mark.parametrize(
@@ -85,14 +86,13 @@ def test_the_id_of_the_node(variables, node):
         ("_CREATE_TOPICS=a:1:3", "KAFKA_CREATE_TOPICS cannot be used"),
         ("HOSTNAME_COMMAND=hostname", "does not run"),
         ("_LISTENERS=SSL://:1", "uses SSL"),
-        ("_CFG_LISTENERS=A://:1 _CFG_LISTENER_SECURITY_PROTOCOL_MAP=A:SASL_PLAINTEXT", "uses SASL_PLAINTEXT"),
-        ("_LISTENERS=A://:1,CONTROLLER://:2 _LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SSL", "uses SSL"),
+        ("_CFG_LISTENERS=A://:1 _CFG_LISTENER_SECURITY_PROTOCOL_MAP=A:SASL", "uses 'SASL', expected one of"),
         ("_CFG_SASL_KERBEROS_SERVICE_NAME=k", "KAFKA_CFG_SASL_KERBEROS_SERVICE_NAME cannot be used"),
-        ("_LISTENER_NAME_SASL__SSL_PLAIN_SASL_JAAS_CONFIG=secret", "cannot be used"),
+        ("_LISTENER_NAME_SASL__SSL_PLAIN_SASL_JAAS_CONFIG=secret", "asks for encryption"),
+        ("_LISTENER_NAME_A_MAX_CONNECTIONS=5", "cannot be used"),
         ("_SSL_KEYSTORE_FILENAME=secret", "asks for encryption"),
         ("_CLIENT_PASSWORDS=secret", "asks for encryption"),
         ("_TLS_TYPE=PEM", "asks for encryption"),
-        ("_ZOOKEEPER_PROTOCOL=SASL", "asks for encryption"),
         ("_SECURITY_PROTOCOL=sasl_ssl", "asks for encryption"),
         ("_OPTS=-Djava.security.auth.login.config=/secret", "asks for encryption"),
         ("ALLOW_PLAINTEXT_LISTENER=no", "only PLAINTEXT"),

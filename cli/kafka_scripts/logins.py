@@ -1,0 +1,154 @@
+"""Opens the connection of a script with TLS and SASL: as its client properties say, or as the broker of its container
+needs it.
+"""
+
+import hashlib
+import hmac
+import os
+import re
+import ssl
+from base64 import b64decode, b64encode
+from collections.abc import Mapping
+from ipaddress import ip_address
+from typing import NamedTuple, get_args
+
+from ...actors.messages.security import Scram
+from ...actors.metadata.authorizer import SUPER_USERS
+from ...actors.metadata.scram_keys import ITERATIONS, credential_of_salted
+from ...bench.kafka_connection import KafkaConnection
+from ...cluster.config import jaas
+from ...cluster.config.listeners import PASSWORD_MECHANISMS
+from ...cluster.config.settings import Listener, SecurityProtocol
+from ...cluster.config.toml_files import ConfigError
+from ...cluster.launch.container_data import container_service
+from ...cluster.launch.kafka_environment import Service
+from ...cluster.launch.kafka_security import JAAS_OPTION
+from ...cluster.node.login_settings import text_of, tls_settings
+from ...transport.changing_files import UnusableFile
+from ...transport.endpoints import host_and_port
+from ...transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest
+from ...transport.kafka.messages.sasl_handshake import SaslHandshakeRequest
+from ...transport.tls_context import TlsSettings, certificates_in, client_context
+
+
+class LoginRefused(Exception):
+    """Another attempt would fail too. The message says why."""
+
+
+class Login(NamedTuple):
+    """The way into a listener."""
+
+    context: ssl.SSLContext | None = None  # None: without TLS
+    mechanism: str | None = None  # None: without SASL
+    user: str = ""
+    password: str = ""
+
+    def __repr__(self) -> str:
+        return f"Login({self.mechanism}, {self.user!r})"
+
+
+def log_in(connection: KafkaConnection, place: str, properties: Mapping[str, str]) -> None:
+    """Do all that must precede the first request. Raises LoginRefused, or the errors of a connection."""
+    try:
+        login = _given(properties) if "security.protocol" in properties else _own(connection, place)
+    except (UnusableFile, ValueError) as error:
+        raise LoginRefused(f"The client's settings cannot be used: {error}.") from None
+    if login.context is not None:
+        try:
+            connection.socket = login.context.wrap_socket(connection.socket, server_hostname=host_and_port(place)[0])
+        except ssl.SSLCertVerificationError as error:
+            raise LoginRefused(f"SSL handshake failed: {error.verify_message}") from None
+    if login.mechanism is None:
+        return
+    if connection.ask(SaslHandshakeRequest(login.mechanism)).error_code:
+        raise LoginRefused(f"The listener at {place} has no mechanism {login.mechanism}.")
+    if login.mechanism == "PLAIN":
+        _exchange(connection, f"\0{login.user}\0{login.password}".encode())
+    else:
+        _scram(connection, login)
+
+
+def _given(properties: Mapping[str, str]) -> Login:
+    protocol, get = properties["security.protocol"].upper(), properties.get
+    if protocol not in get_args(SecurityProtocol):
+        raise ValueError(f"security.protocol is {protocol}, expected one of {', '.join(get_args(SecurityProtocol))}")
+    context = None
+    if protocol.endswith("SSL"):
+        settings = TlsSettings(
+            get("ssl.keystore.certificate.chain") or get("ssl.keystore.location", ""),
+            get("ssl.keystore.key"),
+            lambda: get("ssl.keystore.password") or get("ssl.key.password", ""),
+            get("ssl.truststore.certificates") or get("ssl.truststore.location"),
+            lambda: get("ssl.truststore.password", ""),
+        )
+        context = client_context(settings, check_host=bool(get("ssl.endpoint.identification.algorithm", "https")))
+    if not protocol.startswith("SASL"):
+        return Login(context)
+    mechanism = get("sasl.mechanism", "").upper()
+    if mechanism not in PASSWORD_MECHANISMS:
+        raise ValueError(f"expected one of {', '.join(PASSWORD_MECHANISMS)} as sasl.mechanism")
+    file = JAAS_OPTION.search(os.environ.get("KAFKA_OPTS", ""))
+    for entry in jaas.entries(get("sasl.jaas.config") or (text_of(file[1]) if file else "")):
+        if entry.section in ("", "KafkaClient") and entry.login:
+            return Login(context, mechanism, *entry.login)
+    raise ValueError("expected a username and a password in sasl.jaas.config")
+
+
+def _own(connection: KafkaConnection, place: str) -> Login:
+    """Only a listener of this container may get the secrets of its variables."""
+    try:
+        service = container_service(os.environ)
+    except (ConfigError, OSError):  # the variables are not those of a broker
+        return Login()
+    host, port = connection.socket.getpeername()[:2]
+    is_local = host == connection.socket.getsockname()[0] or ip_address(host).is_loopback
+    bound = (each for each in service.listeners if is_local and each.endpoint.port == port)
+    listener = next(bound, None) or next((each for each in service.listeners if each.advertised == place), None)
+    if listener is None:
+        return Login()
+    context = None
+    if listener.has_tls:  # as between Kafka's brokers, the broker's certificate is also that of the client
+        own = tls_settings(service.config, listener)
+        shown = own.certificate if listener.client_auth != "none" else ""
+        context = client_context(TlsSettings(shown, own.key, own.key_password, certificates_in(own)), check_host=False)
+    return Login(context, *_own_user(service, listener)) if listener.has_sasl else Login(context)
+
+
+def _own_user(service: Service, listener: Listener) -> tuple[str, str, str]:
+    """Return a mechanism, a name and a password: of a super user if possible."""
+    logins = [
+        (mechanism, *user)
+        for mechanism in PASSWORD_MECHANISMS
+        if mechanism in listener.mechanisms
+        for user in (listener.users if mechanism == "PLAIN" else service.users).items()
+    ]
+    if not logins:
+        raise LoginRefused(f"The variables have no user for the listener {listener.name}: give --command-config.")
+    supers = [name.strip() for name in service.config.broker.given.get(SUPER_USERS, "").split(";")]
+    return min(logins, key=lambda login: f"User:{login[1]}" not in supers)
+
+
+def _exchange(connection: KafkaConnection, token: bytes) -> bytes:
+    response = connection.ask(SaslAuthenticateRequest(token))
+    if response.error_code:
+        raise LoginRefused(response.error_message or "Authentication failed.")
+    return bytes(response.auth_bytes)
+
+
+def _scram(connection: KafkaConnection, login: Login) -> None:
+    """The client's side of RFC 5802, section 3."""
+    [scram] = (each for each in Scram if each.mechanism == login.mechanism)
+    nonce = os.urandom(16).hex()
+    first = f"n={login.user.replace('=', '=3D').replace(',', '=2C')},r={nonce}".encode()
+    challenge = _exchange(connection, b"n,," + first)
+    found = re.match(rb"r=(%b[^,]+),s=((?:[\w+/=]{4})+),i=([0-9]{1,5})(,|$)" % nonce.encode(), challenge)
+    if found is None or int(found[3]) not in ITERATIONS:
+        raise LoginRefused("The broker's first message of SCRAM is not valid.")
+    salt, iterations = b64decode(found[2] + b"==="), int(found[3])
+    salted = hashlib.pbkdf2_hmac(scram.digest, login.password.encode(), salt, iterations)
+    keys, final = credential_of_salted(scram, salted, salt, iterations), b"c=biws,r=" + found[1]
+    message = b",".join((first, challenge, final))
+    pair = hmac.digest(salted, b"Client Key", scram.digest), hmac.digest(keys.stored_key, message, scram.digest)
+    answer = _exchange(connection, final + b",p=" + b64encode(bytes(a ^ b for a, b in zip(*pair, strict=True))))
+    if not hmac.compare_digest(answer, b"v=" + b64encode(hmac.digest(keys.server_key, message, scram.digest))):
+        raise LoginRefused("The broker has not proved that it knows the password.")
