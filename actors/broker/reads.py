@@ -66,7 +66,7 @@ TIME_SEARCHES_PER_TURN = 2  # each reads a batch, and walks over its records
 
 MAX_WAIT_MS = 30_000  # a delayed read of a client that has vanished is forgotten after this time
 MAX_PARKED = 10_000
-"""How many reads may be delayed at one broker. Further ones are answered at once."""
+"""How many reads may be delayed at one broker, and how many searches. Further ones are answered at once."""
 
 
 class ReadTimer(Timer, frozen=True):
@@ -256,6 +256,9 @@ class Reads:
             found.append(self._offset(query, ctx))
             work += 1 if query.timestamp in (EARLIEST, LATEST) else QUERIES_PER_TURN // TIME_SEARCHES_PER_TURN
         if len(found) == len(queries):
+            ctx.send(search.sender, OffsetsFound(search.request.id, found))
+        elif len(self._searches) >= MAX_PARKED:
+            found += (FoundOffset(query.partition, ErrorCode.OFFSET_NOT_AVAILABLE) for query in queries[len(found) :])
             ctx.send(search.sender, OffsetsFound(search.request.id, found))
         else:
             self._searches.append(search)

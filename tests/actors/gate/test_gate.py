@@ -6,6 +6,7 @@ import crc32c
 import pytest
 from msgspec.structs import astuple, replace
 
+from barnabas.actors.broker import reads
 from barnabas.actors.broker.broker import Broker
 from barnabas.actors.controller.admin_requests import MAX_REASON_CHARS
 from barnabas.actors.errors import NOT_AUTHORIZED, ErrorCode
@@ -15,7 +16,7 @@ from barnabas.actors.kernel import Payload, Sender
 from barnabas.actors.messages import admin, group_admin, offsets, security
 from barnabas.actors.messages.acls import AclFilter
 from barnabas.actors.messages.catalogue import wire_messages
-from barnabas.actors.messages.consume import Consume, ConsumePartition
+from barnabas.actors.messages.consume import Consume, ConsumePartition, FindOffsets, OffsetQuery
 from barnabas.actors.messages.describe_cluster import Describe
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.event_feed import FetchEvents
@@ -226,3 +227,13 @@ def test_a_broker_that_still_reads_the_metadata_log_knows_no_user(cluster):
     starting.image.apply([UserChanged("ann", 0, keys=[ANN.key])], 0)
     assert NativeGate({"broker": starting}, None, None).user_of(ANN.key) is None
     assert NativeGate({"broker": cluster.broker("b1")}, None, None).user_of(ANN.key) == "ann"
+
+
+def test_searches_for_offsets_wait_only_up_to_a_limit(cluster, monkeypatch):
+    monkeypatch.setattr(reads, "MAX_PARKED", 2)
+    cluster.answers.clear()
+    for number in range(3):
+        cluster.deliver(FindOffsets(number, [OffsetQuery(cluster.orders, -1, 0)] * 9), ROOT)
+    cluster.run(50)
+    refused = {one.id for one in cluster.answers if one.offsets[-1].error is ErrorCode.OFFSET_NOT_AVAILABLE}
+    assert refused == {2} and len(cluster.answers) == 9
