@@ -367,7 +367,8 @@ class Cluster:
         password: str | None = None,
         ca: str | PathLike[str] | None = None,
     ) -> dict[str, Any]:
-        """Return the settings for the producer, the consumer and the admin client of a Kafka library.
+        """Return the settings for the producer, the consumer and the admin client of a Kafka library. With
+        "schema-registry", return those for the `SchemaRegistryClient` of confluent-kafka.
 
         Without `listener`, they are for the first listener with a login by password, else with TLS, else the first.
         The default `user` is the first one: "admin", or without `secure` the first static user of the listener. A user

@@ -35,7 +35,7 @@ Like = Literal["barnabas", "kafka"]
 Level = Literal["newest", 1, 2]
 SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
 Mechanism = Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
-Library = Literal["confluent-kafka", "aiokafka", "kafka-python"]
+Library = Literal["confluent-kafka", "aiokafka", "kafka-python", "schema-registry"]
 ClientAuth = Literal["none", "requested", "required"]
 
 Flag = Annotated[bool, Meta(description="true or false")]

@@ -35,6 +35,10 @@ def client_config(
     """Do the work of `Cluster.client_config`. `passwords` has those of the users that earlier calls have created."""
     if client not in get_args(Library):
         raise ValueError(f"client is {client!r}, expected one of: {', '.join(get_args(Library))}")
+    if client == "schema-registry":
+        if listener is not None or mechanism is not None:
+            raise ValueError("the schema registry has no listener and no mechanism")
+        return _of_registry(formatted, admin, passwords, user, password, ca)
     with_password = user is not None or password is not None
     chosen = _chosen(formatted, listener, mechanism, with_password)
     config: dict[str, Any] = {"bootstrap_servers": formatted.bootstrap_servers[chosen.name]}
@@ -56,6 +60,29 @@ def client_config(
     if client == "confluent-kafka":
         return {_OF_LIBRDKAFKA.get(key, key.replace("_", ".")): value for key, value in config.items()}
     return config | {"bootstrap_servers": config["bootstrap_servers"].split(",")}
+
+
+def _of_registry(
+    formatted: FormattedCluster,
+    admin: Callable[[], Admin],
+    passwords: dict[str, str],
+    user: str | None,
+    password: str | None,
+    ca: str | os.PathLike[str] | None,
+) -> dict[str, Any]:
+    """The registry of a cluster that is not secure needs no login, whichever user the Kafka clients have."""
+    if formatted.registry is None:
+        raise NotPossible("this cluster has no schema registry: give registry=True")
+    if not formatted.config.cluster.secure:
+        return {"url": formatted.registry}
+    user = FIRST_USER if user is None else user
+    if ":" in user:
+        raise ValueError(f"the user {user!r} cannot log in at the registry: HTTP Basic allows no colon in a name")
+    return {
+        "url": formatted.registry,
+        "ssl.ca.location": str(SecretFiles(formatted.directory).authority if ca is None else Path(ca).absolute()),
+        "basic.auth.user.info": f"{user}:{_password(formatted, admin, passwords, user, password)}",
+    }
 
 
 def _chosen(formatted: FormattedCluster, name: str | None, mechanism: str | None, with_password: bool) -> Listener:

@@ -114,3 +114,7 @@ def test_the_first_example_prints_what_its_page_says(capsys):
     first = recipes(Path(__file__).resolve().parents[2] / "docs" / "schema-registry.md")[0]
     run(first)
     assert capsys.readouterr().out == first.prints
+
+
+def test_the_settings_for_an_open_registry_are_only_its_url(registry_cluster):
+    assert registry_cluster.client_config("schema-registry", "ann") == {"url": registry_cluster.registry}

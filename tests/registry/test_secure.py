@@ -79,9 +79,8 @@ def call(cluster, authorization, method="GET", path="/schemas/types", body=None)
         return response.status, response.getheader("WWW-Authenticate"), json.loads(response.read())
 
 
-def client(cluster, user, password=PASSWORD):
-    login = {"ssl.ca.location": authority(cluster), "basic.auth.user.info": f"{user}:{password}"}
-    return SchemaRegistryClient({"url": cluster.registry} | login)
+def client(cluster, user):
+    return SchemaRegistryClient(cluster.client_config("schema-registry", user))
 
 
 def written(cluster):
@@ -89,12 +88,10 @@ def written(cluster):
 
 
 def test_a_serializer_registers_with_the_acl_of_its_producer_and_each_user_reads(cluster, admin):
-    for name in ("writer", "reader"):
-        admin.create_user(name, "secret")
     admin.create_acls(acls_for("writer", "write", topic="orders"))
     value, order = SerializationContext("orders", MessageField.VALUE), record("Order", "n")
-    framed = AvroSerializer(client(cluster, "writer", "secret"), order)({"n": 7}, value)
-    reader = client(cluster, "reader", "secret")
+    framed = AvroSerializer(client(cluster, "writer"), order)({"n": 7}, value)
+    reader = client(cluster, "reader")
     assert AvroDeserializer(reader)(framed, value) == {"n": 7}
     assert reader.lookup_schema("orders-value", Schema(order, "AVRO")).version == 1
     assert reader.test_compatibility("orders-value", Schema(order, "AVRO"))
@@ -102,6 +99,13 @@ def test_a_serializer_registers_with_the_acl_of_its_producer_and_each_user_reads
         reader.register_schema("orders-value", Schema(record("Order", "n", "m="), "AVRO"))
     assert (refused.value.http_status_code, refused.value.error_code) == (403, 40301)
     assert eventually(lambda: "schema registry: User:reader at 127.0.0.1 may not WRITE" in written(cluster))
+
+
+def test_settings_for_the_registry_refuse_what_it_cannot_use(cluster):
+    with pytest.raises(ValueError, match="no colon"):
+        cluster.client_config("schema-registry", "a:b")
+    with pytest.raises(ValueError, match="no mechanism"):
+        cluster.client_config("schema-registry", mechanism="PLAIN")
 
 
 def test_all_other_changes_need_the_right_to_write_the_topic_of_schemas(cluster, admin, user):
