@@ -369,3 +369,28 @@ def test_the_fixtures_give_secure_clusters_and_leave_no_users_acls_or_quotas(tmp
 def test_a_wrong_listener_is_reported_without_its_text(tmp_path):
     report = run(tmp_path, "def test_it(kafka): pass", ini="kafka_listeners = { users = hidden")
     assert "line 1 of kafka_listeners is no TOML table" in report and "hidden" not in report
+
+
+@pytest.mark.long
+def test_workers_that_share_a_secure_cluster_remove_only_their_own_users(tmp_path):
+    tests = """
+        from pathlib import Path
+        import pytest
+        from barnabas.client import Admin
+        from barnabas.cluster.directory.discovery import existing
+        from barnabas.cluster.directory.own_secrets import own_access
+
+        @pytest.fixture(scope="module")
+        def admin(kafka, pytestconfig):
+            with Admin(own_access(existing(Path(pytestconfig.workerinput["barnabas_directory"])))) as admin:
+                yield admin
+
+        def test_makes_users(admin, kafka_client_config):
+            kafka_client_config("aiokafka", "own")
+            admin.create_user("of-another-worker", "password")
+
+        def test_finds_the_other_one(admin):
+            assert [user.name for user in admin.list_users()] == ["admin", "of-another-worker"]
+    """
+    report = run(tmp_path, tests, "-n1", ini="kafka_brokers = 1\nkafka_secure = true\nkafka_shared = true")
+    assert "2 passed in " in report, report
