@@ -59,9 +59,12 @@ class Restart(msgspec.Struct, frozen=True):
         return on_disk or self.clean or self.same_boot
 
     def claim(self, broker: int, partition: Partition) -> Claim | None:
-        """Return the end of the replica's log if only the disk proves its contents; None if there is a better proof."""
+        """Return the end of the replica's log if only the disk proves its contents; None if there is a better proof.
+
+        A missing log is no proof: its directory may have been removed, or its topic id may have rotted.
+        """
         found = self.recovered.get(partition)
-        uncut = found is None or not found.cut
+        uncut = found is not None and not found.cut
         if (self.clean or self.same_boot) and uncut:
             return None
         return Claim(broker, -1, 0) if found is None else Claim(broker, found.epoch, found.end)

@@ -155,7 +155,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
         ),
         Change(
             "actors.controller.partition_elections",
-            "uncut = found is None or not found.cut",
+            "uncut = found is not None and not found.cut",
             "uncut = True",
         ),
     ),

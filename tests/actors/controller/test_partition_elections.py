@@ -38,7 +38,7 @@ from barnabas.actors.metadata.state import PartitionState
 
 T = TopicId("T" * 22)
 P = Partition(T, 0)
-PROVED = Restart(same_directory=True, same_boot=True, clean=False, recovered={})
+PROVED = Restart(same_directory=True, same_boot=True, clean=False, recovered={P: RecoveredReplica(P, 0, durable=True)})
 WIPED = Restart(same_directory=False, same_boot=True, clean=False, recovered={})
 REBOOTED = Restart(same_directory=True, same_boot=False, clean=False, recovered={})
 
@@ -286,6 +286,18 @@ def test_one_that_proved_nothing_was_the_wrong_one_already() -> None:
     cluster.restart(3, rebooted(7))
     cluster.unfence(3)
     assert cluster.seen() == (3, (3,), ())
+
+
+def test_a_broker_that_has_no_log_of_the_partition_does_not_lead_before_another_one_returns() -> None:
+    """Only its process has failed. But a changed bit in `partition.metadata` has given its log another topic id."""
+    cluster = Cluster()
+    cluster.fence(1, 2, 3)
+    cluster.restart(2, Restart(same_directory=True, same_boot=True, clean=False, recovered={}))
+    cluster.unfence(2)
+    assert cluster.state.leader == -1
+    cluster.restart(3, PROVED)
+    cluster.unfence(3)
+    assert cluster.state.leader == 3
 
 
 def test_a_claim_ends_with_the_place_in_the_elr() -> None:
