@@ -6,7 +6,7 @@ These guarantees remain:
     SERVED     Each record that a consumer reads was sent to this partition, with exactly these bytes.
     REPORTED   If an acknowledged record is lost, the cluster has reported a possible cause: a partition has no leader,
                a log is damaged, a broker came back with another or an older disk, an unclean election chose a leader,
-               or a node died with a reason.
+               or a node died with a reason. A broker that cuts the end of a log reports only the records from there on.
     LOUD       A node that cannot continue dies with a reason. A failed assertion is such a reason.
 
 Two kinds of damage leave no trace that a node could report: a disk that reported a flush which it did not do, and an
@@ -20,11 +20,12 @@ unclean elections of replicas that are running. The records that these replicas 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ..actors.events.admin import UncleanElection
-from ..actors.events.broker import BadRecords, LogDamaged, LogQuarantined
+from ..actors.events.broker import BadRecords, LogDamaged, LogQuarantined, LogTailRemoved
 from ..actors.events.controller import BrokerRegisteredEvent
 from ..actors.kernel import Address, Event
 from .history import Op
@@ -58,6 +59,7 @@ class BeyondChecker(Checker):
 
     def __init__(self) -> None:
         self.reports: list[str] = []
+        self.cut_at: dict[str, int] = {}  # by partition: the lowest offset at which a broker has cut its log
         self._known: set[int] = set()  # brokers that have registered before
 
     def happened(self, world: World, host: Host, actor: Address, event: Event) -> None:
@@ -65,6 +67,8 @@ class BeyondChecker(Checker):
         if isinstance(event, BrokerRegisteredEvent):
             strange = event.broker in self._known and "data directory" in event.cause
             self._known.add(event.broker)
+        if isinstance(event, LogTailRemoved):
+            self.cut_at[event.partition] = min(event.end, self.cut_at.get(event.partition, event.end))
         if strange or isinstance(event, REPORTS):
             self.premise("REPORTED")
             self.reports.append(f"{host.name}: {event.sentence()}")
@@ -91,7 +95,8 @@ def settle(run: Simulation, checker: BeyondChecker) -> list[str]:
     # `life` is 0 if the host was never started
     dead = [host for host in world.hosts.values() if host.node is None and host.life]
     wrong = [f"LOUD: {host.name} died without a word" for host in dead if not host.stopped]
-    lost = missing(run.history)
+    unreported = (op for op in run.history if op.kind != "send" or op.offset < checker.cut_at.get(op.key, math.inf))
+    lost = missing([*unreported])
     if lost and _can_be_seen(run):
         checker.premise("LOST")
         leaderless = any(state.leader < 0 for host in world.hosts.values() for _, image in images_of(host)

@@ -257,6 +257,9 @@ class Replicas:
         if recovered is None:
             self._begin_anew(key, ctx.disk)
         log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)
+        if recovered is not None and recovered.truncated_bytes:
+            name, cause = image.name(state.partition), "a write was not finished, or the newest records are damaged"
+            ctx.emit(events.LogTailRemoved(self._broker, name, log.end, recovered.truncated_bytes, cause=cause))
         log.indexes.clear()
         log.tail.budget = log.indexes.budget = self.cache_budget
         log.cleaned = min(self._cleaned.get(key, 0), log.end)

@@ -103,6 +103,22 @@ class CompactionFailed(Event, frozen=True):
         return f"broker {self.broker} could not compact {self.partition}"
 
 
+class LogTailRemoved(Event, frozen=True):
+    """A starting broker removed bytes from the end of a log, because they were no valid batch.
+
+    After a crash this is usually an unfinished write, which nobody was promised. Damage to the newest records looks the
+    same, and then the other replicas have them.
+    """
+
+    broker: int
+    partition: str
+    end: int
+    size: int
+
+    def sentence(self) -> str:
+        return f"broker {self.broker} cut its log of {self.partition} at offset {self.end}, by {self.size} bytes"
+
+
 class LogDamaged(Event, frozen=True):
     """A broker found damaged data in a log. It no longer serves this log."""
 

@@ -131,12 +131,14 @@ def test_the_claim_is_what_was_found() -> None:
     assert (claim.epoch, claim.cut) == (0, False)
 
 
-def test_a_claim_says_that_the_tail_was_torn() -> None:
+def test_a_torn_tail_is_in_the_claim_and_its_removal_is_an_event() -> None:
     ctx = written("abc", checkpoint=False)
     path = f"orders-0/{0:020d}.log"
     disk_of(ctx).corrupt(path, (disk_of(ctx).size(path) or 0) - 1, 0)
     [claim] = recover(ctx).claims(ctx.disk)[0]
     assert (claim.end, claim.damaged, claim.cut) == (2, "", True)
+    recover(ctx).ensure(image().partitions[P0], image(), ctx)
+    assert [event.sentence() for event in ctx.events] == ["broker 1 cut its log of orders-0 at offset 2, by 69 bytes"]
 
 
 def test_a_damaged_log_is_claimed_as_damaged() -> None:
