@@ -178,7 +178,7 @@ def run_add(arguments: argparse.Namespace) -> int:
     if arguments.config is not None:
         if arguments.id is not None or arguments.rack is not None:
             raise WrongUsage("--id and --rack cannot be used with a cluster file")
-        nodes = newcomers(before, load(arguments.config))
+        nodes = newcomers(before, load(arguments.config, secure=before.config.cluster.secure))
     else:
         nodes = [another(before, arguments.id, arguments.rack)]
     formatted = added(before, nodes)

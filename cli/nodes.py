@@ -136,17 +136,14 @@ def restart_command(directory: Path, node: int) -> "Command":
 
 def run_node(arguments: argparse.Namespace) -> int:
     from ..cluster.config.loading import load
-    from ..cluster.config.overrides import with_secure
     from ..cluster.directory.formatting import new_id
     from ..cluster.launch.standalone_node import format_node, formatted_node
 
     if arguments.format != (arguments.cluster_id is not None):
         raise WrongUsage("give both --format and --cluster-id ID, or neither")
-    config = load(arguments.config)
+    config = load(arguments.config, secure=False if arguments.no_secure else None)
     if arguments.data is not None:
         config = config.with_data(arguments.data)
-    if arguments.no_secure:
-        config = with_secure(config, secure=False)
     node_id: int = arguments.id
     if arguments.make_secrets:
         _make_secrets(config)

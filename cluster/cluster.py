@@ -116,7 +116,7 @@ class Cluster:
         if config is None:
             config = local(brokers)
         elif not isinstance(config, ClusterConfig):
-            config = load(config, like)
+            config = load(config, like, secure=secure)
         if like is not None:
             config = with_like(config, like)
         if links is not None:

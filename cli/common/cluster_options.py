@@ -56,7 +56,7 @@ def named_config(arguments: argparse.Namespace) -> "ClusterConfig":
         return local(arguments.brokers)
     if name is None:
         return load(default_config_path(), arguments.like)
-    return load(default_config_path(name) if is_shipped(name) else name, arguments.like)
+    return load(default_config_path(name) if is_shipped(name) else name, arguments.like, secure=arguments.secure)
 
 
 def is_shipped(name: str | None) -> bool:

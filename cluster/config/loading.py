@@ -67,12 +67,16 @@ def default_config_path(name: str = "three-brokers") -> Path:
     return path
 
 
-def load(path: str | PathLike[str], like: Like | None = None) -> ClusterConfig:
-    """Read a cluster file. `like` replaces that of the file. Raises ConfigError if the file cannot be used."""
-    return parse(read_toml(path, "a cluster file"), str(path), like)
+def load(path: str | PathLike[str], like: Like | None = None, *, secure: bool | None = None) -> ClusterConfig:
+    """Read a cluster file. `like` and `secure` replace those of the file before it is checked. Raises ConfigError if
+    the file cannot be used.
+    """
+    return parse(read_toml(path, "a cluster file"), str(path), like, secure=secure)
 
 
-def parse(text: str, name: str = "cluster.toml", like: Like | None = None) -> ClusterConfig:
+def parse(
+    text: str, name: str = "cluster.toml", like: Like | None = None, *, secure: bool | None = None
+) -> ClusterConfig:
     """Read the text of a cluster file. Errors call the file `name`. Raises ConfigError if the text cannot be used."""
     document = parse_toml(name, text)
     settings = document.get("broker")
@@ -90,6 +94,8 @@ def parse(text: str, name: str = "cluster.toml", like: Like | None = None) -> Cl
     options = document.setdefault("cluster", {})
     if like is not None and isinstance(options, dict):
         options["like"] = like
+    if secure is not None and isinstance(options, dict):
+        options["secure"] = secure
     if document.get("broker") or (isinstance(options, dict) and options.get("like") == "kafka"):
         config = _with_broker_table(name, text, document)
     else:
