@@ -2,6 +2,7 @@
 
 Their answers have no field for a pause. So the gate refuses a client that is over its quota with an error, after which
 the client tries again. A write with acks=0 is counted but never refused, since its client would not notice the loss.
+Such writes do not slow down, so they are counted only up to a limited debt.
 """
 
 from __future__ import annotations
@@ -17,6 +18,8 @@ from ..quota_meter import QuotaMeter, limit_of
 from .rights import Rights
 from .rules import Verdict
 
+COUNTED_DEBT_MS = 10_000  # a user that must pause for so long owes nothing for further writes with acks=0
+
 _OVER = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
 
@@ -29,7 +32,8 @@ def throttled(verdict: Verdict, rights: Rights, meter: QuotaMeter) -> Verdict:
     limit = limit_of(rights.image, name, rights.identity.principal, None)
     if limit is None:
         return verdict
-    over = meter.charge(limit, 0) > 0
+    debt_ms = meter.charge(limit, 0)
+    over = debt_ms > 0
     if isinstance(request, Consume):
         if over:
             partitions = [ConsumedPartition(each.partition, _OVER) for each in request.partitions]
@@ -41,7 +45,8 @@ def throttled(verdict: Verdict, rights: Rights, meter: QuotaMeter) -> Verdict:
         refused = [ProducedBatch(batch.partition, _OVER, reason=reason, refused=True) for batch in request.batches]
         denied = verdict.answer.batches if isinstance(verdict.answer, Produced) else []
         return Verdict(answer=Produced(request.id, denied + refused))
-    meter.charge(limit, sum(len(batch.batch) for batch in request.batches))
+    if debt_ms < COUNTED_DEBT_MS:
+        meter.charge(limit, sum(len(batch.batch) for batch in request.batches))
     return verdict
 
 

@@ -36,7 +36,7 @@ from .api_keys import APIS
 from .client_session import ClientSession
 from .codec import HEADER_LEAST
 from .event_loop import Cancellable, Transport
-from .limits import LARGE, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD
+from .limits import LARGE, PAUSE_STEP_MS, PIPELINED, READ_AHEAD_BYTES, READ_AHEAD_FRAMES, STEP, TURN_BYTES, WRITE_AHEAD
 from .listener_state import ListenerState
 from .memory_budget import MemoryBudget
 from .request_context import RequestContext
@@ -144,7 +144,7 @@ class Connection:
         self._unwritten_parts.clear()
         self.replies, self.unsent = [], 0
         self._block(0)
-        self.mute(0)
+        self._end_pause()
         self._table.lost(self)
         if self.session.login is not None:
             self.session.login.lost()
@@ -422,19 +422,29 @@ class Connection:
             budget.starved[self] = None
         before.resume_starved()
 
-    def mute(self, ms: int) -> None:
-        """Begin no request for this time, because the client is over a quota. The last requests of a connection
+    def mute(self, ms: int, owed_ms: Callable[[], int]) -> None:
+        """Begin no request for this time, because the client is over a quota. `owed_ms` returns the pause that the
+        present quotas demand, so that a raised or removed quota shortens the wait. The last requests of a connection
         that has ended do not wait.
         """
+        self._end_pause()
+        step_ms = min(ms, PAUSE_STEP_MS)
+
+        def decide() -> None:
+            self._muted = None
+            self.active = self._state.scheduler.time()
+            if left_ms := min(ms - step_ms, owed_ms()):
+                self.mute(left_ms, owed_ms)
+            else:
+                self.more()
+
+        if not self.lost:
+            self._muted = self._state.scheduler.call_later(step_ms / 1000, lambda: self._table.guarded(self, decide))
+
+    def _end_pause(self) -> None:
         if self._muted is not None:
             self._muted.cancel()
-        later = self._state.scheduler.call_later
-        self._muted = None if self.lost else later(ms / 1000, lambda: self._table.guarded(self, self._unmute))
-
-    def _unmute(self) -> None:
-        self._muted = None
-        self.active = self._state.scheduler.time()
-        self.more()
+            self._muted = None
 
     def _block(self, size: int) -> None:
         self._budget.unread_bytes += size - self.blocked

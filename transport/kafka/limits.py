@@ -65,6 +65,9 @@ class Limits(msgspec.Struct, frozen=True):
 SILENT_S = 1.0
 """A connection that has sent no request for this time after its start may be closed to make room for a new one."""
 
+PAUSE_STEP_MS = 2_000
+"""A connection that pauses for a quota checks after this time whether the quota has changed."""
+
 PIPELINED = 64
 """The number of produce requests of one connection that may wait for their acknowledgements. The next request waits
 until one of them has its response.

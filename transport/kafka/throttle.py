@@ -25,8 +25,8 @@ def limits_of(image: MetadataImage, session: ClientSession, client: str | None) 
     return {name: limit for name, limit in found.items() if limit is not None}
 
 
-def throttled(run: Handler, size: int, mute: Callable[[int], None]) -> Handler:
-    """Return a handler that runs a request of `size` bytes within its quotas. `mute` gets each pause."""
+def throttled(run: Handler, size: int, mute: Callable[[int, Callable[[], int]], None]) -> Handler:
+    """Return a handler that runs a request of `size` bytes within its quotas. `mute` is that of the connection."""
 
     async def handle(request: Any, context: RequestContext) -> Schema | None:  # noqa: ANN401  any API
         session, meter, api = context.session, context.listener.quota_meter, context.header.api.name
@@ -36,6 +36,11 @@ def throttled(run: Handler, size: int, mute: Callable[[int], None]) -> Handler:
         def charge(name: str, amount: float) -> int:
             return meter.charge(limits[name], amount) if name in limits else 0
 
+        view, client = context.view, context.client  # a pause must not keep the context and its records
+
+        def owed_ms() -> int:
+            return max((meter.charge(limit, 0) for limit in limits_of(view.image, session, client).values()), default=0)
+
         # Before the request runs, so that the Produce requests behind it wait too.
         pause_ms = charge(REQUEST_PERCENTAGE, 100 * busy_s)
         if api == "Produce":
@@ -44,13 +49,13 @@ def throttled(run: Handler, size: int, mute: Callable[[int], None]) -> Handler:
             request.max_bytes = min(request.max_bytes, int(limits[CONSUMER_BYTE_RATE].burst))
             request.min_bytes = min(request.min_bytes, request.max_bytes)
         if pause_ms:
-            mute(pause_ms)
+            mute(pause_ms, owed_ms)
         response: Any = await run(request, context)
         if api == "Fetch":
             read = sum(len(part.records or ()) for topic in response.responses for part in topic.partitions)
             if (after_ms := charge(CONSUMER_BYTE_RATE, read)) > pause_ms:
                 pause_ms = after_ms
-                mute(pause_ms)
+                mute(pause_ms, owed_ms)
         if pause_ms and response is not None and "throttle_time_ms" in response.__struct_fields__:
             response.throttle_time_ms = pause_ms
         return cast("Schema | None", response)

@@ -141,6 +141,18 @@ def test_a_user_over_its_quota_is_asked_to_try_again(cluster):
     assert cluster.replica(cluster.leader()).log.end == 2 + written + 5, "a write without an answer is never refused"
 
 
+def test_writes_without_an_answer_leave_a_limited_debt(cluster):
+    cluster.allow("write", topic="orders")
+    cluster.change(security.AlterQuota(0, ME, security.QuotaEntity("ann"), {"producer_byte_rate": 10_000.0}))
+    write = Produce(0, 1, 100, [ProduceBatch(cluster.orders, -1, Payload(encode_batch([Record(None, bytes(9_900))])))])
+    for _ in range(60):
+        cluster.send(replace(write, acks=0), wait_ms=1)
+    cluster.run(8_000)
+    assert all(one.batches[0].error for one in cluster.send(write))
+    cluster.run(4_000)
+    assert not all(one.batches[0].error for one in cluster.send(write))
+
+
 def test_a_user_can_neither_forestall_nor_read_the_answer_to_another_client(cluster):
     """The incarnation of a node is in each envelope, and the node sends the changes of its Kafka clients with it."""
     cluster.allow("delete", topic="absent")

@@ -77,6 +77,20 @@ def test_two_producers_that_ignore_the_pause_share_the_rate_of_their_user():
     assert [write(clients[0]).throttle_time_ms for _ in range(9)] == [0] * 9
 
 
+@pytest.mark.parametrize("rate", [None, 1_000_000])
+def test_a_removed_or_raised_quota_ends_a_long_pause(rate):
+    cluster = Limited(producer_byte_rate=100)
+    log = cluster.replica(cluster.leader()).log
+    client = cluster.connect(cluster.leader())
+    assert write(client).throttle_time_ms > 90_000
+    client.tell(produce_request("orders", batch(bytes(10), timestamp=1), acks=0))
+    cluster.run(5_000)
+    assert log.end == 1, "the pause goes on while the quota stays"
+    cluster.limit(producer_byte_rate=rate)
+    cluster.run(2_100)
+    assert log.end == 2
+
+
 def test_the_quota_of_another_client_id_slows_nobody():
     cluster = Limited(entity=QuotaEntity(None, "other"), producer_byte_rate=1)
     client = cluster.connect(cluster.leader())
