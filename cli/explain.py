@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, access_of, add_cluster, add_json, data_of, whole
+from .common.arguments import Commands, add_cluster, add_json, data_of, watching_access_of, whole
 from .common.partition_arguments import name, place
 from .common.polling import pause
 from .common.time_arguments import moment
@@ -180,4 +180,4 @@ class _Wire:
 def _source(arguments: argparse.Namespace) -> "_Files | _Wire":
     from .common.arguments import elsewhere
 
-    return _Wire(access_of(arguments)) if elsewhere(arguments) else _Files(arguments)
+    return _Wire(watching_access_of(arguments)) if elsewhere(arguments) else _Files(arguments)

@@ -163,9 +163,12 @@ def _show(description: "TopicDescription") -> None:
     meaning = {"fsync": "acknowledged records are on disk", "os": "acknowledged records are in the page cache"}.get(
         durability, ""
     )
-    print(f"topic {description.name}, id {description.id}, durability {durability} ({meaning})")
-    configs = ", ".join(f"{name}={value}" for name, value in sorted(description.configs.items()))
-    print(wrapped(configs, indent=2))
+    if description.configs:
+        print(f"topic {description.name}, id {description.id}, durability {durability} ({meaning})")
+        configs = ", ".join(f"{name}={value}" for name, value in sorted(description.configs.items()))
+        print(wrapped(configs, indent=2))
+    else:
+        print(f"topic {description.name}, id {description.id}; to see its configs, a user needs DESCRIBE_CONFIGS")
     for partition in description.partitions:
         for broker in partition.offline:
             where = f"broker {broker} cannot use its files of partition {partition.index}"

@@ -195,6 +195,22 @@ def _knock(bootstrap: str) -> None:
     )
 
 
+def watching_access_of(arguments: argparse.Namespace) -> "Access":
+    """Return `access_of` for an observer, which would show a user without the right an idle cluster. Raises
+    NotAuthorized for such a user.
+    """
+    from contextlib import suppress
+
+    from ...client import Admin
+    from ...client.errors import NoBrokers, OperationTimeout
+
+    access = access_of(arguments)
+    if access.keys is not None and access.keys.public != access.keys.cluster:
+        with Admin(access) as admin, suppress(NoBrokers, OperationTimeout):  # an observer waits for the nodes
+            admin.list_users(timeout=5.0)  # it needs the same right as events and metrics
+    return access
+
+
 def admin_of(arguments: argparse.Namespace) -> "Admin":
     """Return an admin client for the cluster. The caller closes it."""
     access = access_of(arguments)

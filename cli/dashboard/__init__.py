@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..common.arguments import Commands, WrongUsage, access_of, add_cluster, data_of, elsewhere
+from ..common.arguments import Commands, WrongUsage, add_cluster, data_of, elsewhere, watching_access_of
 
 if TYPE_CHECKING:
     from ...client.access import Access
@@ -83,7 +83,7 @@ def _where(arguments: argparse.Namespace) -> "tuple[Access, FormattedCluster | N
     from ...cluster.directory.own_secrets import own_access
 
     if elsewhere(arguments):
-        return access_of(arguments), None
+        return watching_access_of(arguments), None
     formatted = existing(data_of(arguments))
     return own_access(formatted), formatted
 

@@ -106,6 +106,8 @@ def run_add(arguments: argparse.Namespace) -> int:
         raise WrongUsage(
             "an ACL needs --operation, --producer or --consumer, and --topic, --group, --transactional-id or --cluster"
         )
+    if "*" in (arguments.topic or "") and arguments.topic != "*":
+        raise WrongUsage("no topic has a * in its name: give the beginning of the names with --prefixed, or * alone")
     host = "*" if arguments.host is None else arguments.host
     options = {"prefixed": arguments.prefixed, "host": host, "deny": arguments.deny}
     acls = [

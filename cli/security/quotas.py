@@ -34,7 +34,7 @@ def register(commands: Commands) -> None:
     for verb in (change, remove):
         for part, words in (("user", "user"), ("client-id", "client id")):
             one = verb.add_mutually_exclusive_group()
-            one.add_argument(f"--{part}", type=_name, metavar="NAME", help=f"the {words}")
+            one.add_argument(f"--{part}", type=_user if part == "user" else _name, metavar="NAME", help=f"the {words}")
             each = f"each {words} that has no quota of its own"
             one.add_argument(
                 f"--default-{part}", dest=part.replace("-", "_"), action="store_const", const="", help=each
@@ -58,6 +58,11 @@ def _name(text: str) -> str:
     return text
 
 
+def _user(text: str) -> str:
+    """Take a principal too, as `acl` does. Quotas have only the name."""
+    return _name(text.removeprefix("User:"))
+
+
 def _alter(arguments: argparse.Namespace, changes: dict[str, float | None]) -> int:
     from ...actors.events.security import QuotaAltered
     from ...client import QuotaEntity
@@ -76,6 +81,9 @@ def run_set(arguments: argparse.Namespace) -> int:
     changes = {name: getattr(arguments, name) for name in _LIMITS if getattr(arguments, name) is not None}
     if not changes:
         raise WrongUsage("name a limit: --producer-byte-rate, --consumer-byte-rate or --request-percentage")
+    for part, name in (("user", arguments.user), ("client-id", arguments.client_id)):
+        if name == "*":
+            raise WrongUsage(f"a quota has no wildcard: give --default-{part} in place of --{part} '*'")
     return _alter(arguments, changes)
 
 

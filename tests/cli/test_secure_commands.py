@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from barnabas import Cluster
 from formats.example import unpack
 from support.logins import round_trip
 from support.real_clusters import home
@@ -47,6 +48,33 @@ def test_commands_use_the_key_in_the_data_directory(place):
     assert "fresh" in (place.directory / "screen.txt").read_text()
     assert "broker 4 serves" in succeeds(place, "broker", "add")
     succeeds(place, "chaos", "continue", "controller")
+
+
+def test_a_user_hears_which_right_it_lacks(place):
+    succeeds(place, "topic", "create", "seen")
+    succeeds(place, "user", "create", "ann", "--generate")
+    succeeds(place, "acl", "add", "--user", "ann", "--consumer", "--topic", "seen")
+    succeeds(place, "access", "export", "ann")
+    assert "needs DESCRIBE_CONFIGS" in succeeds(place, "topic", "describe", "seen", "--access", "ann.access")
+    for words in (("explain",), ("dashboard", "--snapshot", "of-ann.txt")):
+        result = place.barnabas(*words, "--access", "ann.access")
+        assert result.code == 1 and "may not DESCRIBE the cluster" in result.err
+        succeeds(place, *words, "--access", "admin.access")
+
+
+def test_a_cluster_file_is_checked_with_the_switch_that_the_caller_gives(tmp_path):
+    """Only a secure cluster has a certificate for this listener."""
+    node = '[[node]]\nid = {}\nactors = {}\n[[node.listener]]\nprotocol = "SSL"\n'
+    with home(tmp_path) as place:
+        file = place.directory / "cluster.toml"
+        file.write_text(node.format(1, ["controller", "broker"]))
+        Cluster(config=file, secure=True)
+        try:
+            succeeds(place, "up", "cluster.toml", "--secure", "--detach")
+            file.write_text(file.read_text() + node.format(2, ["broker"]))
+            assert "broker 2 serves" in succeeds(place, "broker", "add", "cluster.toml")
+        finally:
+            place.barnabas("down")
 
 
 def test_an_address_alone_is_refused_with_the_remedy(place):
