@@ -100,6 +100,8 @@ class RestClient:
             except (OSError, http.client.HTTPException, UnicodeError) as error:
                 if late or method != "GET" or not self._has_answered:
                     reason = getattr(error, "strerror", None) or type(error).__name__
+                    if isinstance(error, ConnectionResetError) and not (self.has_tls or self._has_answered):
+                        reason = "it has closed the connection; the registry of a secure cluster needs https://"
                     raise BarnabasError(f"no schema registry answers at {self.url}: {reason.lower()}") from None
             else:
                 self._has_answered = True

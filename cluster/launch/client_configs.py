@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, get_args
 
 from ...client import Admin
+from ...client.user_text import expand_home
 from ...transport.tls_context import certificates_in, leads_to_root
 from ..config.listeners import preferred_mechanism
 from ..config.settings import FIRST_USER, Library, Listener, Mechanism
@@ -80,7 +81,7 @@ def _of_registry(
         raise ValueError(f"the user {user!r} cannot log in at the registry: HTTP Basic allows no colon in a name")
     return {
         "url": formatted.registry,
-        "ssl.ca.location": str(SecretFiles(formatted.directory).authority if ca is None else Path(ca).absolute()),
+        "ssl.ca.location": str(SecretFiles(formatted.directory).authority if ca is None else _authority_file(ca)),
         "basic.auth.user.info": f"{user}:{_password(formatted, admin, passwords, user, password)}",
     }
 
@@ -117,7 +118,7 @@ def _takes_passwords(listener: Listener) -> bool:
 def _trusted(formatted: FormattedCluster, listener: Listener, ca: str | os.PathLike[str] | None) -> Path | str:
     """Return the authorities that a client must trust: a file in PEM, or text in PEM."""
     if ca is not None:
-        return Path(ca).absolute()
+        return _authority_file(ca)
     if listener.certificate is None:
         return SecretFiles(formatted.directory).authority
     every = (each for node in formatted.config.brokers for each in formatted.listeners_of(node))
@@ -129,6 +130,17 @@ def _trusted(formatted: FormattedCluster, listener: Listener, ca: str | os.PathL
             "file as `ca=`, or as `ca` of the listener"
         )
     return certificates
+
+
+def _authority_file(ca: str | os.PathLike[str]) -> Path:
+    """Check the file here, since the errors of the libraries do not name it."""
+    path = Path(expand_home(os.fspath(ca))).absolute()
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
+    except OSError as error:
+        problem = "has no certificate in PEM" if isinstance(error, ssl.SSLError) else "cannot be read"
+        raise ValueError(f"ca is {path}, which {problem}") from None
+    return path
 
 
 def _trust(client: Library, trusted: Path | str) -> Mapping[str, object]:

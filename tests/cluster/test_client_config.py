@@ -110,6 +110,8 @@ def test_only_the_passwords_of_created_users_are_known(mixed):
     ("options", "sentence"),
     [
         ({"listener": "foreign"}, "is not known: give its file as `ca=`"),
+        ({"listener": "foreign", "ca": "/absent.pem"}, "ca is /absent.pem, which cannot be read"),
+        ({"listener": "foreign", "ca": __file__}, "which has no certificate in PEM"),
         ({"listener": "x"}, "expected one of: PLAINTEXT, MUTUAL"),
         ({"listener": "ssl", "user": "a"}, "the listener ssl has no login by password"),
         ({"listener": "tokens", "mechanism": "PLAIN"}, "has no PLAIN"),

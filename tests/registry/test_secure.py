@@ -227,6 +227,7 @@ def test_commands_work_with_the_data_directory_and_from_elsewhere(cluster, admin
     assert "items-value" in run("schema", "list", *url, *ca, "--registry-login", "login")[1]
     assert "needs WRITE" in run("schema", "delete", "items-value", *data, "--registry-login", "login")[1]
     plain = ("--registry", cluster.registry.replace("https", "http"))
+    assert "a secure cluster needs https://" in run("schema", "list", *plain)[1]
     assert "need a URL with https://" in run("schema", "list", *plain, "--registry-login", "login")[1]
 
     admin.create_acls(acls_for(user, "read", topic="items"))
