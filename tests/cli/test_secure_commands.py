@@ -62,6 +62,15 @@ def test_a_user_hears_which_right_it_lacks(place):
         succeeds(place, *words, "--access", "admin.access")
 
 
+def test_no_rule_is_stored_for_a_name_that_nothing_has(place):
+    rate = ("--producer-byte-rate", "1000")
+    succeeds(place, "quota", "set", "--user", "User:slow", *rate)
+    assert "give --default-user" in place.barnabas("quota", "set", "--user", "*", *rate).err
+    assert "give --default-client-id" in place.barnabas("quota", "set", "--client-id", "*", *rate).err
+    assert [quota["user"] for quota in json.loads(succeeds(place, "quota", "list", "--json"))] == ["slow"]
+    assert "--prefixed" in place.barnabas("acl", "add", "--user", "slow", "--producer", "--topic", "logs.*").err
+
+
 def test_a_cluster_file_is_checked_with_the_switch_that_the_caller_gives(tmp_path):
     """Only a secure cluster has a certificate for this listener."""
     node = '[[node]]\nid = {}\nactors = {}\n[[node.listener]]\nprotocol = "SSL"\n'
