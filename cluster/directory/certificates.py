@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from ...transport.clock import wall_ns
 from .layout import ClusterRefused
 from .own_secrets import read_secret, write_secret
 from .secret_files import SecretFiles
@@ -70,7 +71,7 @@ def _is_good(text: str, authority: x509.Certificate, names: Collection[x509.Gene
         certificate = x509.load_pem_x509_certificate(text.encode())
         certificate.verify_directly_issued_by(authority)
         covered = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        now = datetime.now(UTC)
+        now = _now()
         in_time = certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc - RENEWAL
         return in_time and set(names) <= set(covered)
     return False
@@ -83,12 +84,17 @@ def _begun(
     signer: ec.EllipticCurvePrivateKey,
     life: timedelta,
 ) -> x509.CertificateBuilder:
-    start = datetime.now(UTC) - CLOCK_SKEW
+    start = _now() - CLOCK_SKEW
     return (
         x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), start, start + life)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False)
     )
+
+
+def _now() -> datetime:
+    """Return the real time. A test may have frozen Python's clock, but TLS libraries do not see that."""
+    return datetime.fromtimestamp(wall_ns() / 1e9, UTC)
 
 
 def _usage(*, authority: bool) -> x509.KeyUsage:

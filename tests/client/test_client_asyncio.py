@@ -42,8 +42,8 @@ def world() -> ClientWorld:
 @pytest.fixture(autouse=True)
 def plain_endpoints(monkeypatch: pytest.MonkeyPatch) -> None:
     """The brokers of the fake cluster have the addresses b1, b2 and b3."""
-    for module in ("producer_core", "consumer_core", "admin_core"):
-        monkeypatch.setattr(f"barnabas.client.internals.{module}.endpoints", lambda given: ["b1", "b2", "b3"])
+    for module in ("access", "internals.producer_core", "internals.consumer_core", "internals.admin_core"):
+        monkeypatch.setattr(f"barnabas.client.{module}.endpoints", lambda given: ["b1", "b2", "b3"])
 
 
 def producer_in(world: ClientWorld, **options: object) -> AsyncProducer:
