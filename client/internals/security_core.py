@@ -24,7 +24,6 @@ from ...actors.messages.security import (
     Scram,
     UserDescription,
 )
-from ...actors.metadata.scram_keys import credential_of_password
 from ..acls import operation_named, principal_of, resources_named
 from ..arguments import WrongValue
 from .admin_core import NO_CLIENT, NO_ID, AdminCore, no_result
@@ -38,6 +37,8 @@ class SecurityCore(AdminCore):
     """The common part of the blocking and the asyncio admin."""
 
     def _set_password(self, name: str, password: str, exists: bool, timeout: float) -> PendingRequest[None]:
+        from ...actors.metadata.scram_keys import credential_of_password  # it loads OpenSSL
+
         if not password or "\0" in password:  # PLAIN has this character between its fields
             raise WrongValue("a password is not empty, and has no character 0")
         credentials = [
