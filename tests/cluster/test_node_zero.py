@@ -1,9 +1,10 @@
 """A node may have the id 0: no part takes this id for "nobody" or "all"."""
 
 import json
+from contextlib import suppress
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
 from barnabas import Cluster
@@ -25,7 +26,10 @@ def test_node_0_leads_dies_and_returns_and_commands_reach_only_this_node(capsys)
         return capsys.readouterr().out
 
     def partition():
-        return admin.list_topics("orders", 60).topics["orders"].partitions[0]
+        for _ in range(30):  # librdkafka may give the request to a broker that has just died, and leaves it there
+            with suppress(KafkaException):
+                return admin.list_topics("orders", 2).topics["orders"].partitions[0]
+        pytest.fail("no broker describes the topic")
 
     def write():
         producer.produce("orders", b"x", on_delivery=lambda error, sent: offsets.append(error or sent.offset()))

@@ -1,7 +1,7 @@
 """CURVE at the sockets of a node: who is admitted, what the refused learn, and who gets a reply."""
 
 import queue
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 import zmq
@@ -98,9 +98,15 @@ def test_only_nodes_get_the_broadcast(keys, admitted):
 def test_a_subscriber_without_the_public_key_of_the_cluster_gets_nothing(keys):
     with secure() as (node, refused):
         node.do(lambda ctx: ctx.set_timer(Shout("M", bulk(1, None)), 0))
-        with start(keys=keys, subscribe=[node.shell.broadcast_endpoint], topics={"M": "broker"}) as stranger:
-            refused.get(timeout=LIMIT)
-            assert stranger.look(lambda _: stranger.shell.counters.broadcasts) == 0
+        for _ in range(50):  # a peer that closes first leaves no report, and a subscriber without keys tries only once
+            with start(keys=keys, subscribe=[node.shell.broadcast_endpoint], topics={"M": "broker"}) as stranger:
+                report = None
+                with suppress(queue.Empty):
+                    report = refused.get(timeout=0.5)
+                assert stranger.look(lambda _: stranger.shell.counters.broadcasts) == 0
+            if report is not None:
+                break
+        assert report is not None
 
 
 def test_a_key_that_the_node_learns_a_moment_later_is_never_refused(monkeypatch):
