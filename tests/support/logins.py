@@ -157,11 +157,19 @@ class KafkaPython:
 
     def read(self, topic, count, group=None):
         from kafka import KafkaConsumer
+        from kafka.errors import KafkaConnectionError
 
         options = {"group_id": group or uuid.uuid4().hex, "auto_offset_reset": "earliest", "fetch_max_wait_ms": 20}
-        consumer = KafkaConsumer(topic, **options, **self.config)
+        consumer, values, refusals = KafkaConsumer(topic, **options, **self.config), [], 0
         try:
-            values = [next(consumer).value for _ in range(count)]
+            while len(values) < count:
+                try:
+                    polled = consumer.poll(30_000, count - len(values))
+                except KafkaConnectionError:  # kafka-python 3.0 gives up when it chooses a dead broker twice in a row
+                    if (refusals := refusals + 1) > 5:
+                        raise
+                    continue
+                values += [record.value for records in polled.values() for record in records]
             consumer.commit()
         finally:
             consumer.close()
