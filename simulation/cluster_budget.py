@@ -43,6 +43,7 @@ class ClusterBudget(Budget):
         self._spoilt: set[str] = set()  # the hosts whose stored data a fault has damaged
         # brokers with a replaced disk, and their last broker epoch with the old disk
         self._replaced: dict[int, int] = {}
+        self._copied: dict[str, int] = {}  # by host: the data directory in its last backup
 
     def lost_power(self, host: str) -> None:
         run = self._run
@@ -141,6 +142,12 @@ class ClusterBudget(Budget):
     def wiped(self, host: str) -> None:
         self._run.machines.reformat(host)
         self._run.oracle.lossy_voters.add(host)
+
+    def copied(self, host: str) -> None:
+        self._copied[host] = self._run.machines.directories.get(host, 1)
+
+    def restored(self, host: str) -> None:
+        self._run.machines.directories[host] = self._copied[host]
 
     def honest(self, host: str) -> tuple[str, ...]:
         return (METADATA,) if self._votes(host) and not self._run.swarm.beyond else ()

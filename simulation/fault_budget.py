@@ -38,6 +38,12 @@ class Budget:
     def wiped(self, host: str) -> None:
         """Note that this host got a newly formatted data directory."""
 
+    def copied(self, host: str) -> None:
+        """Note that a backup of this host's disk was made."""
+
+    def restored(self, host: str) -> None:
+        """Note that this host got its last backup, and with it the id of the data directory of that time."""
+
     def honest(self, host: str) -> tuple[str, ...]:
         """Return the directories that are really flushed, even while the disk ignores other flushes."""
         return ()

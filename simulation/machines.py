@@ -48,6 +48,7 @@ class Machines:
         self.names = sorted({*self.brokers, *self.controllers.values()})
         self.boots = dict.fromkeys(self.names, 1)  # how often each machine was powered on
         self.formats = dict.fromkeys(self.names, 1)  # how often each data directory was formatted
+        self.directories = dict(self.formats)  # the formatting from which each present directory comes
         for name in self.names:
 
             def factory(boot: Boot) -> dict[str, Actor]:
@@ -77,7 +78,7 @@ class Machines:
 
     def reformat(self, name: str) -> None:
         """Give a server a new data directory. The voters in the configuration keep the ids of the first directories."""
-        self.formats[name] += 1
+        self.directories[name] = self.formats[name] = self.formats[name] + 1
 
     def _directory(self, name: str, number: int = 1) -> str:
         return f"directory-{name}" if number == 1 else f"directory-{name}/{number}"
@@ -86,7 +87,7 @@ class Machines:
         """Create the actors of a node's process."""
         actors: dict[str, Actor] = {}
         number = int(boot.name[1:])
-        directory = self._directory(boot.name, self.formats[boot.name])
+        directory = self._directory(boot.name, self.directories[boot.name])
         if self.controllers.get(number) == boot.name:
             voters = {voter: Voter(name, self._directory(name)) for voter, name in self.controllers.items()}
             settings = LogSettings(segment_bytes=self.shape.segment_bytes)

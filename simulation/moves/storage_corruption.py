@@ -121,6 +121,7 @@ class Backup(Fault, frozen=True):
 
     def strike(self, nemesis: Nemesis) -> bool:
         nemesis.backups[self.host] = nemesis.disk(self.host).snapshot()
+        nemesis.budget.copied(self.host)
         return True
 
 
@@ -135,6 +136,7 @@ class OlderDisk(Fault, frozen=True):
         if backup is None or not nemesis.budget.may_restore(self.host):
             return False
         _replace(nemesis, self.host, backup, self.down_us)
+        nemesis.budget.restored(self.host)
         return True
 
 
