@@ -137,11 +137,23 @@ class ClientsChecker(Checker):
         if len(isr) < leading.min_insync:
             self.violated("P8", f"{what} while only {leading.isr} are in sync")
         if not copy.blind:
+            repeated = end <= (copy.moved[0] if copy in self.copies.changed else copy.hw)
+            if repeated and not self.fsync:
+                isr = [member for member in isr if self._still_counts(world, member, done.partition)]
             self._everywhere(copy, isr, AckedBatch(done.base_offset, end, crc), what)
         acked = self.acked.setdefault(done.partition, {})
         if done.base_offset not in acked:
             self.acknowledged += 1
         acked[done.base_offset] = AckedBatch(done.base_offset, end, crc)
+
+    def _still_counts(self, world: World, member: int, partition: Partition) -> bool:
+        """Whether this replica could be elected. With durability "os", a power failure may have taken a committed batch
+        from it. A leader that has not heard of that yet rightly answers a repetition of the batch.
+        """
+        state, copy = self.metadata.partitions.get(partition), self.copies.member(member, partition)
+        if state is None or copy is None:
+            return True
+        return member in (*state.isr, *state.elr) and self.copies.judged(world.hosts[copy.host], member)
 
     def _everywhere(self, copy: ReplicaLog, isr: Sequence[int], acked: AckedBatch, what: str) -> None:
         """Check that the leader and all in-sync replicas have an acknowledged batch.
