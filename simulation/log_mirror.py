@@ -195,11 +195,12 @@ class LogMirror:
         """Remove the batches before the new start of the log, and return them. The chain continues from the last of
         them.
         """
-        chain = self.chain_below(start)
+        within = self.start < start < self.begin  # the start moves again inside the batch that has no entry
+        chain = self.anchors.get(self.start) if within else self.chain_below(start)
         if chain is not None:
             self.anchors.setdefault(start, chain)
         index = bisect_right(self._bases, start - 1)
-        self.begin = max(start, self.lines[index - 1].end if index else start)
+        self.begin = max(start, self.lines[index - 1].end if index else self.begin)
         if index and self.begin > start:
             self.anchors.setdefault(self.begin, self.lines[index - 1].chain)
         gone = tuple(self.lines[:index])

@@ -160,3 +160,13 @@ def test_followers_have_caught_up_while_their_high_watermark_follows_one_write_b
     assert not well.replicated()
     assert well.caught_up({stage.partition: min(copy.hw for copy in followers)})
     assert not well.caught_up({stage.partition: leader.hw})
+
+
+def test_a_log_start_that_moves_twice_inside_one_batch_keeps_its_anchor() -> None:
+    log, mirror = Log.open(MemoryDisk(Random(1)), "t-0", bytes(16), LogSettings(), None), LogMirror({})
+    for _ in range(3):
+        log.append(bytearray(encode_batch([(None, b"v", (), 1, -1)] * 5)), 0, 1)
+    first, second, _ = mirror.update(log).added
+    for start in (6, 7):
+        mirror.update(SimpleNamespace(start=start, end=log.end, batches_from=log.batches_from))
+        assert (mirror.anchors[start], mirror.begin, mirror.anchors[10]) == (first.chain, 10, second.chain)
