@@ -352,6 +352,8 @@ class LogContentsChecker(Checker):
             for offset in range(max(segment.base, event.before), segment.end):
                 record = contents.records.get(offset)
                 age = -1 if record is None else wall - record.timestamp
+                if age >= 0:  # a timestamp that was in the future counts from the write
+                    age = max(age, (world.now - contents.since[offset]) // 1000)
                 if "wall_jump" in self.run.swarm.weights and configs.retention_ms >= 0:
                     continue  # the clock may have shown another time when the leader deleted the record
                 if age >= 0 and (configs.retention_ms < 0 or age <= configs.retention_ms):
