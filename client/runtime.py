@@ -36,7 +36,7 @@ class Runtime(Protocol):
         ...
 
 
-def new_runtime(on_failure: Callable[[str], None], access: Access) -> Runtime:
+def new_runtime(on_failure: Callable[[str], None], access: Access | None = None) -> Runtime:
     """Return the default runtime of a client: a thread with sockets."""
     from .zeromq_runtime import ZeroMqRuntime  # imported here, because this import also loads asyncio and ZeroMQ
 
