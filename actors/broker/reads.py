@@ -222,7 +222,7 @@ class Reads:
     ) -> ConsumedPartition:
         where, start = (replica.leader, replica.leader_epoch, replica.hw), replica.log.start
         if isinstance(records, StoredRecords):
-            return PartlyConsumed(replica.partition, error, hw, start, None, *where, records)
+            return PartlyConsumed(replica.partition, error, hw, start, None, *where, stored=records)
         return ConsumedPartition(replica.partition, error, hw, start, records, *where)
 
     def check_records(self, message: CheckRecords, replicas: Iterable[Replica], ctx: Context) -> None:

@@ -24,6 +24,14 @@ class Consume(Message, frozen=True):
     min_bytes: int
     max_bytes: int
     partitions: list[ConsumePartition]
+    read_committed: bool = False  # read only up to the last stable offset, and list the aborted transactions
+
+
+class AbortedTransaction(Part, frozen=True):
+    """The client must skip this producer's transactional batches, from `first_offset` up to its next abort marker."""
+
+    producer_id: int
+    first_offset: int
 
 
 class ConsumedPartition(Part, frozen=True):
@@ -41,6 +49,8 @@ class ConsumedPartition(Part, frozen=True):
     leader: int = -1
     leader_epoch: int = -1
     served: int = -1
+    last_stable: int = -1  # the first offset of the oldest open transaction; -1: the same as `hw`
+    aborted: tuple[AbortedTransaction, ...] = ()  # only for `read_committed`, by first offset
 
 
 class Consumed(Message, frozen=True):
@@ -74,6 +84,7 @@ class FindOffsets(Message, frozen=True):
 
     id: int
     queries: list[OffsetQuery]
+    read_committed: bool = False  # the log ends at the last stable offset
 
 
 class FoundOffset(Part, frozen=True):

@@ -27,6 +27,8 @@ class Produce(Message, frozen=True):
     # Kafka's rules apply: a producer that the log does not know may begin at any sequence, and all records are scanned.
     kafka_client: bool = False
     untrusted: bool = False  # all records are scanned; the gate of a secure node sets this for users
+    transactional_id: str = ""
+    adds_partitions: bool = False  # a transaction's first batch adds its partition (KIP-890)
 
 
 class ProducedBatch(Part, frozen=True):

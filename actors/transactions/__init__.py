@@ -1,0 +1,1 @@
+"""The transaction coordinator: it decides how each transaction ends, and sends the markers."""
