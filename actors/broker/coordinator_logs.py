@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from ...storage.disk.interface import DiskFull
 from ...storage.records.batch import InvalidBatch, check_incoming
 from ..coordinator.acl_changes import AclsMoved
+from ..coordinator.coordinator import MetadataShared
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message, Millis, address, node_of
 from ..messages.coordinator_logs import (
@@ -38,6 +39,8 @@ from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica
 from .served_partitions import ServedPartitions
 
+_GROUPS = "groups"
+
 
 class CoordinatorLogs:
     """Informs the coordinators of one node, and appends their records."""
@@ -55,6 +58,7 @@ class CoordinatorLogs:
         self._on_append = appended
         self._on_failure = failed
         self._actors = tuple(actors)  # the names of the coordinator actors in this node
+        self._awake: list[str] = []  # those that hear of the lease: the others have never had a partition
         # By partition: the coordinator, the leader epoch, and the last reported high watermark.
         self._terms: dict[Partition, tuple[str, int, int]] = {}
         self._topics: dict[TopicId, TopicName] | None = None  # as last reported; None: nothing was reported yet
@@ -68,6 +72,7 @@ class CoordinatorLogs:
         topic = internal_topic(replica.topic)
         if topic is None or topic.actor not in self._actors:
             return
+        self._wake(topic.actor, ctx)
         self._terms[replica.partition] = (topic.actor, replica.leader_epoch, -1)
         log = replica.log
         term = TermBegan(topic.name, replica.partition, replica.leader_epoch, log.start, log.end)
@@ -95,23 +100,32 @@ class CoordinatorLogs:
         """Report the lease if it was renewed."""
         if until > self._leased:
             self._leased = until
-            for actor in self._actors:
+            for actor in self._awake:
                 self._tell(actor, LeaseRenewed(until), ctx)
+
+    def _wake(self, actor: str, ctx: Context) -> None:
+        if actor not in self._awake:
+            self._awake.append(actor)
+            self._tell(actor, MetadataShared(self._metadata), ctx)
+            self._tell(actor, LeaseRenewed(self._leased), ctx)
 
     # --- Topics ---
 
     def adopted(self, changed: Sequence[Partition] | None, ctx: Context) -> None:
-        """Report topics that were created, extended or deleted. `changed` None: any topic may have changed."""
-        if not self._actors:
+        """Tell the group coordinator of topics that were created, extended or deleted. `changed` None: any topic may
+        have changed.
+        """
+        if _GROUPS not in self._actors:
             return
+        self._wake(_GROUPS, ctx)
         image = self._metadata.image
         if image.authorizer is not None and self._acls != (image.authorizer, image.security.acls.changes):
             self._acls = (image.authorizer, image.security.acls.changes)
-            self._moved(AclsMoved(image.authorizer), ctx)
+            self._tell(_GROUPS, AclsMoved(image.authorizer), ctx)
         if self._topics is None or changed is None:
             known = {topic.id: TopicName(topic.id, topic.name, topic.partitions) for topic in image.topics.values()}
             self._topics = dict(known)
-            self._moved(TopicsMoved(image.end, True, [known[topic_id] for topic_id in sorted(known)], []), ctx)
+            self._tell(_GROUPS, TopicsMoved(image.end, True, [known[topic_id] for topic_id in sorted(known)], []), ctx)
             return
         topics, deleted = [], []
         for topic_id in dict.fromkeys(partition.topic for partition in changed):
@@ -125,11 +139,7 @@ class CoordinatorLogs:
                 self._topics[topic_id] = name
                 topics.append(name)
         if topics or deleted:
-            self._moved(TopicsMoved(image.end, False, topics, deleted), ctx)
-
-    def _moved(self, moved: TopicsMoved | AclsMoved, ctx: Context) -> None:
-        for actor in self._actors:
-            self._tell(actor, moved, ctx)
+            self._tell(_GROUPS, TopicsMoved(image.end, False, topics, deleted), ctx)
 
     # --- Appending ---
 

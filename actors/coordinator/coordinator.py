@@ -18,6 +18,7 @@ from ..kernel import Actor, Address, Context, Message, Millis, Timer, node_of
 from ..messages.consume import Consumed
 from ..messages.coordinator_logs import Committed, LeaseRenewed, RecordsAppended, TermBegan, TermEnded
 from ..messages.envelope import Partition
+from ..metadata.follower import MetadataFollower
 from .runtime import LoadTimer, UnreadableRecord
 from .shard import Shard
 
@@ -32,6 +33,12 @@ LEASE_CHECK_MS = 250
 ShardT = TypeVar("ShardT", bound=Shard)
 
 
+class MetadataShared(Message, frozen=True):
+    """Local message: the broker lets a coordinator read its metadata. It comes before the first `TermBegan`."""
+
+    metadata: MetadataFollower
+
+
 class DeadlineTimer(Timer, frozen=True):
     """A deadline of a shard may have passed."""
 
@@ -42,6 +49,7 @@ class Coordinator(Actor, ABC, Generic[ShardT]):
     def __init__(self, topic: str) -> None:
         self.topic = topic
         self.shards: dict[Partition, ShardT] = {}
+        self.metadata: MetadataFollower | None = None  # None until the broker serves, and so while there is no shard
         self._lease_until = Millis(-1)
         self._leased_at = Millis(-1)  # the last renewal of the lease: until then this broker was running and reachable
         self._postponed_at = Millis(-2)  # when a late timer last put off deadlines, to a timer one millisecond later
@@ -100,6 +108,8 @@ class Coordinator(Actor, ABC, Generic[ShardT]):
             # Another node could send this message too, and must be ignored.
             case Consumed() if node_of(sender) == node_of(ctx.me):
                 self._read(message, ctx)
+            case MetadataShared():
+                self.metadata = message.metadata
             case LeaseRenewed():
                 self._leased(message.until, ctx)
             case TermBegan() if message.topic == self.topic:
