@@ -1,8 +1,8 @@
 """The API keys of the Kafka protocol, with the versions that this cluster understands.
 
 The lowest versions are those of Apache Kafka 4 (KIP-896). The highest versions are the newest whose features this
-cluster has: topic ids, leader hints (KIP-951), and the consumer protocol of KIP-848. `supported_apis` defines which
-APIs are advertised to clients.
+cluster has: topic ids, leader hints (KIP-951), the consumer protocol of KIP-848, and the transactions of KIP-890.
+`supported_apis` defines which APIs are advertised to clients.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def _snake(name: str) -> str:
 
 
 APIS = _table(
-    (0, "Produce", 3, 11),
+    (0, "Produce", 3, 12),
     (1, "Fetch", 4, 16),
     (2, "ListOffsets", 1, 10),
     (3, "Metadata", 0, 13),
@@ -53,8 +53,9 @@ APIS = _table(
     (23, "OffsetForLeaderEpoch", 2, 4),
     (24, "AddPartitionsToTxn", 0, 3),
     (25, "AddOffsetsToTxn", 0, 4),
-    (26, "EndTxn", 0, 4),
-    (28, "TxnOffsetCommit", 0, 4),
+    (26, "EndTxn", 0, 5),
+    (27, "WriteTxnMarkers", 1, 1),
+    (28, "TxnOffsetCommit", 0, 5),
     (29, "DescribeAcls", 1, 3),
     (30, "CreateAcls", 1, 3),
     (31, "DeleteAcls", 1, 3),

@@ -27,7 +27,7 @@ from .event_loop import Cancellable, NodeInputs
 from .listener_state import ListenerState
 from .request_context import BROKER, Rejected, RequestContext, Unfinished
 from .short_produce import ShortProduce, short_produce
-from .supported_apis import SERVED_VERSIONS, SINCE_LEVEL, handler_of, waits_for_level
+from .supported_apis import handler_of, served_versions
 from .throttle import limits_of, throttled
 from .wire import Malformed
 
@@ -169,13 +169,13 @@ class Dispatcher:
         """
         self.state.counters.requests += 1
         key, version, correlation = _START.unpack_from(frame)
-        served = version in SERVED_VERSIONS.get(key, ())
-        if served and not (SINCE_LEVEL and waits_for_level(key, self.state.view.image.level)):
+        level = self.state.view.image.level
+        if version in served_versions(level).get(key, ()):
             return not (connection.lost and key in LONG_POLLS)
         unknown = UnknownApi(key, version, correlation)
         if key == API_VERSIONS:
             # The only error response that every client can read.
-            connection.send(unsupported_version(unknown, self.state.view.image.level))
+            connection.send(unsupported_version(unknown, level))
         else:
             self._refuse(connection, "unknown", str(unknown))
         return False

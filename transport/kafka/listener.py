@@ -75,7 +75,7 @@ class KafkaListener:
     def step(self, node: NodeInputs, now: Millis, wall: Millis) -> str:
         """Do one piece of work, with at most one input for the node. Returns its name."""
         state = self.state
-        state.now = state.scheduler.time()
+        state.now, state.wall = state.scheduler.time(), wall
         if not state.view.image.security.quotas:
             return self.dispatcher.step(node, now, wall)
         session, began = self.connections.turns[0].session, state.quota_meter.clock()

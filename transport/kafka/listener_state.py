@@ -29,6 +29,7 @@ class ListenerState:
         self.log = log
         self.native_port = native_port  # where native clients are sent; None: they are refused
         self.now = 0.0  # the scheduler's time at the start of this step
+        self.wall = 0  # the wall time of the node at the start of this step, in milliseconds
         self.counters = ListenerCounters()
         self.budget = MemoryBudget(limits)
         self.failed_brokers = FailedBrokers(view)

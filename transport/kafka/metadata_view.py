@@ -144,6 +144,11 @@ class MetadataView:
     def partition(self, topic: TopicState, index: int) -> PartitionState | None:
         return self.image.partitions.get(Partition(topic.id, index))
 
+    def named_partition(self, name: str, index: int) -> Partition | None:
+        """Return the partition that a request names; None if it does not exist."""
+        topic = self.image.topic(name)
+        return None if topic is None or not 0 <= index < topic.partitions else Partition(topic.id, index)
+
     def replica(self, partition: Partition) -> Replica | None:
         """Return this broker's replica of the partition, or None if it has none that is open."""
         return self._broker.replicas.get(partition)

@@ -27,6 +27,7 @@ Numbered = TypeVar("Numbered", bound=GroupReply)
 
 BROKER = "broker"
 GROUPS = "groups"
+TRANSACTION_COORDINATOR = "transactions"
 
 
 class Rejected(Exception):

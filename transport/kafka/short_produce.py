@@ -16,19 +16,19 @@ from ...actors.messages.produce import Produce, ProduceBatch, Produced
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
 from ...storage.records.batch import HEADER_SIZE
 from .api_keys import APIS
-from .apis.produce import MAGIC_AT, respond
+from .apis.produce import ADDS_PARTITIONS_FROM, MAGIC_AT, respond
 from .client_session import ClientSession
 from .codec import Header, read_header, read_request, write_response
 from .request_context import Dispatch, RequestContext
 from .wire import Records
 
-VERSIONS = range(9, 12)  # they have the same layout
+VERSIONS = range(9, 13)  # they have the same layout
 
 _API = APIS[0]
-_WRITE, _TOPIC = Operation.WRITE, ResourceType.TOPIC
+_WRITE, _TOPIC, _TRANSACTIONAL_ID = Operation.WRITE, ResourceType.TOPIC, ResourceType.TRANSACTIONAL_ID
 _ONE = 2  # a compact length is one more than the number of elements
 _HEADER = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
-_REQUEST = struct.Struct(">HhiBB")  # header tags and transactional id, acks, timeout, topics, length of the name
+_REQUEST = struct.Struct(">HhiBB")  # header tags and the id's length, acks, timeout, topics, length of the name
 _PARTITION = struct.Struct(">Bi3B")  # partitions, index, the first bytes of the batch's length
 _NO_TAGS = bytes(3)  # of the partition, the topic and the request
 
@@ -69,8 +69,15 @@ def short_produce(dispatcher: Dispatch, session: ClientSession, number: int, fra
             return None
         at = _HEADER.size + length
         client = str(frame[_HEADER.size : at], "utf-8")
-        unusual, acks, timeout_ms, topics, length = _REQUEST.unpack_from(frame, at)
-        if unusual or topics != _ONE or length > 127 or acks not in (-1, 1):
+        id_length, acks, timeout_ms, topics, length = _REQUEST.unpack_from(frame, at)
+        transactional_id = ""
+        if id_length:
+            if not _ONE <= id_length <= 127:  # a tag in the header, or an id that is empty or long
+                return None
+            transactional_id = str(frame[at + 2 : at + 1 + id_length], "utf-8")
+            at += id_length - 1
+            _, acks, timeout_ms, topics, length = _REQUEST.unpack_from(frame, at)
+        if topics != _ONE or length > 127 or acks not in (-1, 1):
             return None
         at += _REQUEST.size - 1
         encoded_name = frame[at : at + length].tobytes()
@@ -93,8 +100,11 @@ def short_produce(dispatcher: Dispatch, session: ClientSession, number: int, fra
     records = frame[at:end]
     listener = dispatcher.state
     image = listener.view.image
-    if image.authorizer is not None and not image.authorizer.allows(session.identity, _WRITE, _TOPIC, name):
-        return None
+    if (authorizer := image.authorizer) is not None:
+        if not authorizer.allows(session.identity, _WRITE, _TOPIC, name):
+            return None
+        if transactional_id and not authorizer.allows(session.identity, _WRITE, _TRANSACTIONAL_ID, transactional_id):
+            return None
     topic = image.topic(name)
     if topic is None or not 0 <= index < topic.partitions or name in INTERNAL_TOPICS:
         return None
@@ -103,5 +113,13 @@ def short_produce(dispatcher: Dispatch, session: ClientSession, number: int, fra
     request = ShortProduce(dispatcher, session, number, Header(_API, version, correlation, client))
     request.frame, request.name = frame, encoded_name
     batch = ProduceBatch(Partition(topic.id, index), -1, Payload(records))
-    request.message = Produce(number, acks, timeout_ms, [batch], kafka_client=True)
+    request.message = Produce(
+        number,
+        acks,
+        timeout_ms,
+        [batch],
+        kafka_client=True,
+        transactional_id=transactional_id,
+        adds_partitions=version >= ADDS_PARTITIONS_FROM,
+    )
     return request

@@ -10,6 +10,7 @@ from importlib import import_module
 from typing import NamedTuple
 
 from ...actors.levels import HIGHEST_LEVEL
+from ...actors.messages.transactions import TransactionRequest
 from .api_keys import APIS
 from .codec import Header
 from .request_context import Handler, handler
@@ -50,7 +51,13 @@ SERVED = {  # API -> module in `apis`; the coroutine is named like the generated
     "ConsumerGroupDescribe": "consumer_groups",
     "ListConfigResources": "config_resources",
     "DescribeProducers": "producer_states",
-    "ListTransactions": "producer_states",
+    "AddPartitionsToTxn": "transactions",
+    "AddOffsetsToTxn": "transactions",
+    "EndTxn": "transactions",
+    "TxnOffsetCommit": "transactions",
+    "DescribeTransactions": "transaction_admin",
+    "ListTransactions": "transaction_admin",
+    "WriteTxnMarkers": "transaction_admin",
     "DescribeClientQuotas": "quotas",
     "AlterClientQuotas": "quotas",
     "DescribeAcls": "acls",
@@ -63,10 +70,18 @@ SERVED = {  # API -> module in `apis`; the coroutine is named like the generated
     "UpdateFeatures": "features",
 }
 
-SERVED_VERSIONS = {api.key: range(api.least, api.newest + 1) for api in APIS.values() if api.name in SERVED}
+TRANSACTIONS_LEVEL = TransactionRequest.since_level
 
-SINCE_LEVEL: dict[str, int] = {}
-"""The APIs that need a cluster level above 1. Below it, they are neither advertised nor served."""
+SINCE_LEVEL = {  # API -> the first version that needs a cluster level above 1, and this level
+    "Produce": (12, TRANSACTIONS_LEVEL),
+    "AddPartitionsToTxn": (0, TRANSACTIONS_LEVEL),
+    "AddOffsetsToTxn": (0, TRANSACTIONS_LEVEL),
+    "EndTxn": (0, TRANSACTIONS_LEVEL),
+    "TxnOffsetCommit": (0, TRANSACTIONS_LEVEL),
+    "DescribeTransactions": (0, TRANSACTIONS_LEVEL),
+    "WriteTxnMarkers": (0, TRANSACTIONS_LEVEL),
+}
+"""Below their level, these versions are neither advertised nor served."""
 
 SHOWN_FROM = {"Produce": 0}
 """Lowest versions that are advertised although this cluster does not serve them. Old releases of librdkafka only
@@ -86,9 +101,8 @@ class AdvertisedApi(NamedTuple):
 def shown(level: int = HIGHEST_LEVEL) -> list[AdvertisedApi]:
     """Return the APIs that are advertised at this cluster level, in the order of their keys."""
     return [
-        AdvertisedApi(api.key, api.name, SHOWN_FROM.get(api.name, api.least), api.newest)
-        for api in APIS.values()
-        if api.name in SERVED and not waits_for_level(api.key, level)
+        AdvertisedApi(key, APIS[key].name, SHOWN_FROM.get(APIS[key].name, versions[0]), versions[-1])
+        for key, versions in served_versions(level).items()
     ]
 
 
@@ -97,9 +111,15 @@ def handler_of(header: Header, *, guarded: bool = False) -> Handler:
     return _handler(header.api.key, guarded)
 
 
-def waits_for_level(key: int, level: int) -> bool:
-    """Whether this API needs a higher cluster level."""
-    return SINCE_LEVEL.get(APIS[key].name, 1) > level
+@cache
+def served_versions(level: int) -> dict[int, range]:
+    """Return the versions that are served at this cluster level, by API key."""
+    served = {}
+    for api in APIS.values():
+        first, needed = SINCE_LEVEL.get(api.name, (0, 1))
+        if api.name in SERVED and (versions := range(api.least, api.newest + 1 if level >= needed else first)):
+            served[api.key] = versions
+    return served
 
 
 @cache

@@ -24,7 +24,6 @@ from ..messages.init_producer_id import InitProducerIdRequest
 from ..messages.join_group import JoinGroupRequest
 from ..messages.offset_fetch import OffsetFetchRequest
 from ..messages.offset_for_leader_epoch import OffsetForLeaderTopic
-from ..messages.produce import ProduceRequest
 from ..request_context import RequestContext
 from ..wire import NO_UUID, Schema
 
@@ -80,11 +79,20 @@ def on_config_resource(operation: Operation) -> Check:
 # --- Records
 
 
-def transactional_id(
-    request: ProduceRequest | InitProducerIdRequest, _: Schema, context: RequestContext
-) -> Refusal | None:
-    name = request.transactional_id
-    return None if name is None else need(context, Operation.WRITE, TRANSACTIONAL_ID, name)
+def transactional_id(request: Schema, _: Schema, context: RequestContext) -> Refusal | None:
+    name = key_of(request, "transaction")
+    return None if name is None else need(context, Operation.WRITE, TRANSACTIONAL_ID, str(name))
+
+
+def transaction_and_group(request: Schema, _: Schema, context: RequestContext) -> Refusal | None:
+    return transactional_id(request, request, context) or on_group(Operation.READ)(request, request, context)
+
+
+def markers(request: Schema, _: Schema, context: RequestContext) -> Refusal | None:
+    """Administrators have ALTER on the cluster, and Kafka's brokers CLUSTER_ACTION (KIP-1037)."""
+    if context.may(Operation.CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER):
+        return None
+    return need(context, Operation.ALTER, ResourceType.CLUSTER)
 
 
 def producer_id(request: InitProducerIdRequest, _: Schema, context: RequestContext) -> Refusal | None:
@@ -165,7 +173,7 @@ def group_of_heartbeat(request: ConsumerGroupHeartbeatRequest, _: Schema, contex
 
 def coordinator_key(key: str, request: FindCoordinatorRequest, context: RequestContext) -> Refusal | None:
     """The handler refuses the other types of keys for every client."""
-    kinds: dict[int, ResourceType] = {CoordinatorKind.GROUP: GROUP, coordinators.TRANSACTION: TRANSACTIONAL_ID}
+    kinds: dict[int, ResourceType] = {CoordinatorKind.GROUP: GROUP, CoordinatorKind.TRANSACTION: TRANSACTIONAL_ID}
     return need(context, Operation.DESCRIBE, kinds[request.key_type], key) if request.key_type in kinds else None
 
 

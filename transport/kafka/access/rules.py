@@ -34,14 +34,13 @@ OPEN = Rule()
 """Every client may send the request."""
 
 IN_HANDLER = Rule()
-"""The handler checks each topic or group when it describes it."""
+"""The handler checks each topic, group or transactional id when it describes it."""
 
 RULES: dict[str, Rule] = {
     "ApiVersions": OPEN,
     "SaslHandshake": OPEN,
     "SaslAuthenticate": OPEN,
     "DescribeCluster": OPEN,
-    "ListTransactions": OPEN,  # there are none
     # Records
     "Produce": Rule(checks.transactional_id, topic=on_topic(WRITE)),  # `short_produce` has this rule too
     "InitProducerId": Rule(checks.producer_id),
@@ -50,6 +49,14 @@ RULES: dict[str, Rule] = {
     "OffsetForLeaderEpoch": Rule(topic=checks.epoch_of_topic),
     "DeleteRecords": Rule(topic=on_topic(DELETE)),
     "DescribeProducers": Rule(topic=on_topic(READ)),
+    # Transactions
+    "AddPartitionsToTxn": Rule(checks.transactional_id),  # the handler checks the topics
+    "AddOffsetsToTxn": Rule(checks.transaction_and_group),
+    "TxnOffsetCommit": Rule(checks.transaction_and_group, topic=on_topic(READ)),
+    "EndTxn": Rule(checks.transactional_id),
+    "DescribeTransactions": IN_HANDLER,
+    "ListTransactions": IN_HANDLER,
+    "WriteTxnMarkers": Rule(checks.markers),
     # Topics and configs
     "Metadata": IN_HANDLER,
     "DescribeTopicPartitions": IN_HANDLER,

@@ -7,18 +7,17 @@ from ....actors.messages.coordinators import CoordinatorKind, CoordinatorPlace, 
 from ..messages.find_coordinator import Coordinator, FindCoordinatorRequest, FindCoordinatorResponse
 from ..metadata_view import MetadataView
 from ..request_context import BROKER, RequestContext
+from ..supported_apis import TRANSACTIONS_LEVEL
 
 MANY_FROM = 4
 """The first version that can ask for several keys (KIP-699)."""
 
-TRANSACTION = 1
-"""The type of a key that is a transactional id."""
-
 
 async def find_coordinator(request: FindCoordinatorRequest, context: RequestContext) -> FindCoordinatorResponse:
     keys = request.coordinator_keys if context.version >= MANY_FROM else [request.key]
-    if request.key_type == CoordinatorKind.GROUP:
-        asked = FindCoordinator(context.number, CoordinatorKind.GROUP, keys)
+    transactional = request.key_type == CoordinatorKind.TRANSACTION
+    if request.key_type == CoordinatorKind.GROUP or (transactional and context.view.image.level >= TRANSACTIONS_LEVEL):
+        asked = FindCoordinator(context.number, CoordinatorKind(request.key_type), keys)
         answer = await context.ask(BROKER, asked, CoordinatorsFound)
         found = [_place(context.view, place) for place in answer.places]
     else:
@@ -40,11 +39,11 @@ def _refusal(key_type: int, context: RequestContext) -> tuple[ErrorCode, str]:
     kafka-python (known by its default client id) drop every message, so the name of their error must point to the
     transactional id.
     """
-    if key_type != TRANSACTION:
-        return ErrorCode.INVALID_REQUEST, f"Barnabas coordinates only consumer groups, not keys of type {key_type}."
+    if key_type != CoordinatorKind.TRANSACTION:
+        return ErrorCode.INVALID_REQUEST, f"Barnabas coordinates groups and transactions, not keys of type {key_type}."
     shown = context.version >= 3 and not context.client.startswith("kafka-python")
     error = ErrorCode.CLUSTER_AUTHORIZATION_FAILED if shown else ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-    return error, "Barnabas has no transactions: remove transactional.id from the configuration of the producer."
+    return error, f"Transactions need cluster level {TRANSACTIONS_LEVEL}: raise it with `barnabas cluster upgrade`."
 
 
 def _place(view: MetadataView, found: CoordinatorPlace) -> Coordinator:

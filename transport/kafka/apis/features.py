@@ -1,4 +1,4 @@
-"""UpdateFeatures (KIP-584). The only feature is the cluster level, which rises and never falls."""
+"""UpdateFeatures (KIP-584). Only the cluster level can be changed, and it never falls."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ async def update_features(request: UpdateFeaturesRequest, context: RequestContex
 def _invalid(request: UpdateFeaturesRequest, version: int) -> tuple[ErrorCode, str] | None:
     for update in request.feature_updates:
         if update.feature != LEVEL_FEATURE:
-            reason = f"The cluster has no feature {update.feature[:100]!r}, only {LEVEL_FEATURE}."
+            reason = f"The feature {update.feature[:100]!r} cannot be changed, only {LEVEL_FEATURE}."
             return ErrorCode.INVALID_UPDATE_VERSION, reason
         if version >= 1 and update.upgrade_type not in UPGRADE_TYPES:
             return ErrorCode.INVALID_UPDATE_VERSION, f"There is no upgrade type {update.upgrade_type}."

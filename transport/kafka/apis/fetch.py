@@ -3,7 +3,7 @@
 There are no incremental fetch sessions (KIP-227). The response has session id 0, which all clients accept, so each
 response contains every requested partition. Requests and responses have topic names up to version 12, and topic ids
 from version 13 on. Records that do not fit into memory at once are read from the log while the client takes the
-response. Without transactions the last stable offset is the high watermark, and there are no aborted transactions.
+response.
 
 Only the records of `__consumer_offsets` are changed on their way (`offsets_topic`).
 """
@@ -21,6 +21,7 @@ from ....actors.messages.envelope import Partition, TopicId
 from ....actors.messages.partial_reads import ConsumePartly, PartlyConsumed
 from ....actors.metadata.internal_topics import GROUP_OFFSETS
 from ..messages.fetch import (
+    AbortedTransaction,
     FetchableTopicResponse,
     FetchPartition,
     FetchRequest,
@@ -33,6 +34,7 @@ from ..messages.fetch import (
 from ..offsets_topic import translate_batches
 from ..request_context import BROKER, RequestContext
 from ..wire import Records
+from .offsets import READ_COMMITTED
 from .partition_errors import partition_error
 
 IDS_FROM = 13
@@ -40,8 +42,6 @@ IDS_FROM = 13
 
 HINTS_FROM = 16
 """The first version in which an error response names the new leader (KIP-951)."""
-
-READ_COMMITTED = 1
 
 FULL_FETCH_EPOCHS = (0, -1)
 """The session epochs of a request that names all its partitions: it opens a session, or wants none."""
@@ -96,8 +96,8 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
         if request.min_bytes == 1:  # a client that asks for more prefers large responses to early ones
             wait = shortened
         most = max(0, min(request.max_bytes, context.listener.limits.fetch_max_bytes))
-        budget = context.listener.budget
-        consume = ConsumePartly(context.number, wait, request.min_bytes, most, parts, read_bytes=budget.grant())
+        budget, committed = context.listener.budget, request.isolation_level == READ_COMMITTED
+        consume = ConsumePartly(context.number, wait, request.min_bytes, most, parts, committed, budget.grant())
         if offsets_topic is None:
             answers = (await context.ask(BROKER, consume, Consumed)).partitions
         else:
@@ -122,7 +122,7 @@ async def _read_translated(asked: Consume, offsets_topic: TopicId, context: Requ
     applied again.
     """
     most = min(asked.max_bytes, TRANSLATED_AT_ONCE)
-    consume = Consume(asked.id, asked.max_wait_ms, asked.min_bytes, most, asked.partitions)
+    consume = Consume(asked.id, asked.max_wait_ms, asked.min_bytes, most, asked.partitions, asked.read_committed)
     answers = list((await context.ask(BROKER, consume, Consumed)).partitions)
     size = 0
     for number, (part, found) in enumerate(zip(asked.partitions, answers, strict=True)):
@@ -146,7 +146,7 @@ def _response(
 ) -> FetchResponse:
     leaders: dict[int, None] = {}
     hints = context.version >= HINTS_FROM
-    aborted = request.isolation_level == READ_COMMITTED
+    committed = request.isolation_level == READ_COMMITTED
     topics = []
     for topic, places in zip(request.topics, wanted, strict=True):
         partitions = []
@@ -167,15 +167,21 @@ def _response(
                     asked.partition,
                     ErrorCode.NONE,
                     found.served,
-                    found.served,
+                    found.served if found.last_stable < 0 else found.last_stable,
                     found.log_start,
-                    aborted_transactions=[] if aborted else None,
+                    aborted_transactions=_aborted(found) if committed else None,
                     records=_records(found),
                 )
             )
         topics.append(FetchableTopicResponse(topic.topic, topic.topic_id, partitions))
     places_of = [place for leader in leaders if (place := context.view.place(leader)) is not None]
     return FetchResponse(responses=topics, node_endpoints=[NodeEndpoint(*place) for place in places_of])
+
+
+def _aborted(found: ConsumedPartition) -> list[AbortedTransaction]:
+    if not found.aborted:
+        return []
+    return [AbortedTransaction(each.producer_id, each.first_offset) for each in found.aborted]
 
 
 def _records(found: ConsumedPartition) -> Records:

@@ -9,6 +9,9 @@ offset, and -1 for the latest.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
 from ....actors.errors import ErrorCode
 from ....actors.messages.acls import ResourceType
 from ....actors.messages.envelope import Partition
@@ -18,6 +21,7 @@ from ....actors.messages.offsets import (
     DeleteOffsets,
     FetchOffsets,
     NewOffset,
+    OffsetOutcome,
     OffsetsCommitted,
     OffsetsDeleted,
     OffsetsFetched,
@@ -51,6 +55,9 @@ from .classic_groups import ANY_TERM
 from .group_admin import is_missing
 from .group_errors import known_error
 
+if TYPE_CHECKING:
+    from ..messages.txn_offset_commit import TxnOffsetCommitRequest
+
 MANY_FROM = 8
 """The first version of OffsetFetch that can ask for several groups (KIP-709)."""
 
@@ -63,17 +70,36 @@ MEMBER_EPOCHS_FROM = 9
 UNKNOWN = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
-async def offset_commit(request: OffsetCommitRequest, context: RequestContext) -> OffsetCommitResponse:
-    offsets: list[NewOffset] = []
+class CommitOutcomes:
+    """The results of a commit. `error` is that of the whole request."""
+
+    def __init__(
+        self, view: MetadataView, error: ErrorCode = ErrorCode.NONE, partitions: Iterable[OffsetOutcome] = ()
+    ) -> None:
+        self._view = view
+        self._error = error
+        self._errors = {Partition(*outcome.partition): outcome.error for outcome in partitions}
+
+    def of(self, name: str, index: int) -> ErrorCode:
+        partition = self._view.named_partition(name, index)
+        return UNKNOWN if partition is None else self._error or self._errors.get(partition, UNKNOWN)
+
+
+def new_offsets(request: OffsetCommitRequest | TxnOffsetCommitRequest, view: MetadataView) -> list[NewOffset]:
+    """Return the offsets of those partitions that exist."""
+    offsets = []
     for topic in request.topics:
         for asked in topic.partitions:
-            partition = _known(context.view, topic.name, asked.partition_index)
+            partition = view.named_partition(topic.name, asked.partition_index)
             if partition is not None:
                 metadata = asked.committed_metadata or ""
                 offset, epoch = asked.committed_offset, asked.committed_leader_epoch
                 offsets.append(NewOffset(partition, offset, epoch, metadata, may_be_negative=True))
-    outcomes: dict[Partition, ErrorCode] = {}
-    error = ErrorCode.NONE
+    return offsets
+
+
+async def offset_commit(request: OffsetCommitRequest, context: RequestContext) -> OffsetCommitResponse:
+    offsets, outcomes = new_offsets(request, context.view), CommitOutcomes(context.view)
     if offsets or not request.topics:
         commit = CommitOffsets(
             id=context.number,
@@ -91,20 +117,13 @@ async def offset_commit(request: OffsetCommitRequest, context: RequestContext) -
         stranger = error in (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION)
         if stranger and await is_missing(request.group_id, context):
             error = ErrorCode.ILLEGAL_GENERATION if commit.classic_only else ErrorCode.GROUP_ID_NOT_FOUND
-        outcomes = {Partition(*outcome.partition): outcome.error for outcome in answer.partitions}
-
-    def outcome(name: str, index: int) -> ErrorCode:
-        partition = _known(context.view, name, index)
-        if partition is None:
-            return UNKNOWN
-        return error if error is not ErrorCode.NONE else outcomes.get(partition, UNKNOWN)
-
+        outcomes = CommitOutcomes(context.view, error, answer.partitions)
     return OffsetCommitResponse(
         topics=[
             OffsetCommitResponseTopic(
                 topic.name,
                 [
-                    OffsetCommitResponsePartition(asked.partition_index, outcome(topic.name, asked.partition_index))
+                    OffsetCommitResponsePartition(asked.partition_index, outcomes.of(topic.name, asked.partition_index))
                     for asked in topic.partitions
                 ],
             )
@@ -153,7 +172,7 @@ async def _fetch(
 
 
 def _wanted(view: MetadataView, topics: list[OffsetFetchRequestTopics]) -> list[Partition]:
-    places = [_known(view, topic.name, index) for topic in topics for index in topic.partition_indexes]
+    places = [view.named_partition(topic.name, index) for topic in topics for index in topic.partition_indexes]
     return [place for place in places if place is not None]
 
 
@@ -177,7 +196,7 @@ def _fetched(view: MetadataView, group: OffsetFetchRequestGroup, answer: Offsets
         ]
     else:
         for wanted in group.topics:
-            places = [(index, _known(view, wanted.name, index)) for index in wanted.partition_indexes]
+            places = [(index, view.named_partition(wanted.name, index)) for index in wanted.partition_indexes]
             partitions = [_offset(index, None if place is None else found.get(place)) for index, place in places]
             topics.append(OffsetFetchResponseTopics(wanted.name, partitions))
     return OffsetFetchResponseGroup(group.group_id, topics, ErrorCode.NONE)
@@ -210,32 +229,26 @@ def _single_group_topic(topic: OffsetFetchResponseTopics) -> OffsetFetchResponse
 
 async def offset_delete(request: OffsetDeleteRequest, context: RequestContext) -> OffsetDeleteResponse:
     view = context.view
-    wanted = [_known(view, topic.name, asked.partition_index) for topic in request.topics for asked in topic.partitions]
+    wanted = [
+        view.named_partition(topic.name, asked.partition_index)
+        for topic in request.topics
+        for asked in topic.partitions
+    ]
     partitions = [partition for partition in wanted if partition is not None]
     asked_for = DeleteOffsets(context.number, request.group_id, ANY_TERM, partitions)
     answer = await context.ask(GROUPS, asked_for, OffsetsDeleted)
     if answer.error is not ErrorCode.NONE:
         return OffsetDeleteResponse(answer.error)
-    outcomes = {Partition(*outcome.partition): outcome.error for outcome in answer.partitions}
-
-    def outcome(name: str, index: int) -> ErrorCode:
-        partition = _known(view, name, index)
-        return UNKNOWN if partition is None else outcomes.get(partition, UNKNOWN)
-
+    outcomes = CommitOutcomes(view, partitions=answer.partitions)
     return OffsetDeleteResponse(
         topics=[
             OffsetDeleteResponseTopic(
                 topic.name,
                 [
-                    OffsetDeleteResponsePartition(asked.partition_index, outcome(topic.name, asked.partition_index))
+                    OffsetDeleteResponsePartition(asked.partition_index, outcomes.of(topic.name, asked.partition_index))
                     for asked in topic.partitions
                 ],
             )
             for topic in request.topics
         ]
     )
-
-
-def _known(view: MetadataView, name: str, index: int) -> Partition | None:
-    topic = view.topic(name)
-    return None if topic is None or not 0 <= index < topic.partitions else Partition(topic.id, index)

@@ -26,6 +26,8 @@ from ..messages.offset_for_leader_epoch import (
 from ..request_context import BROKER, RequestContext
 from .partition_errors import partition_error
 
+READ_COMMITTED = 1  # an isolation level
+
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
 """Timestamps with a special meaning in Kafka's tiered storage. This project has no tiered storage, so all records are
 local.
@@ -63,7 +65,8 @@ async def list_offsets(request: ListOffsetsRequest, context: RequestContext) -> 
                 waiting.append(place)
         topics.append(ListOffsetsTopicResponse(topic.name, partitions))
     if queries:
-        found = await context.ask(BROKER, FindOffsets(context.number, queries), OffsetsFound)
+        find = FindOffsets(context.number, queries, request.isolation_level == READ_COMMITTED)
+        found = await context.ask(BROKER, find, OffsetsFound)
         for place, answer in zip(waiting, found.offsets, strict=True):
             place.error_code = partition_error(answer.error, context.header)
             if answer.error is ErrorCode.NONE:

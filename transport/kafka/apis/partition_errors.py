@@ -20,6 +20,7 @@ _INSTEAD: dict[tuple[str, ErrorCode], tuple[float, ErrorCode]] = {
     ("ListOffsets", _UNKNOWN_ID): (inf, _UNKNOWN_NAME),
     ("OffsetForLeaderEpoch", _UNKNOWN_ID): (inf, _UNKNOWN_NAME),
     ("DeleteRecords", _UNKNOWN_ID): (inf, _UNKNOWN_NAME),
+    ("WriteTxnMarkers", _UNKNOWN_ID): (inf, _UNKNOWN_NAME),
     # The log is offline (KIP-112).
     ("Produce", ErrorCode.KAFKA_STORAGE_ERROR): (4, ErrorCode.NOT_LEADER_OR_FOLLOWER),
     ("Fetch", ErrorCode.KAFKA_STORAGE_ERROR): (6, ErrorCode.NOT_LEADER_OR_FOLLOWER),
@@ -30,6 +31,10 @@ _INSTEAD: dict[tuple[str, ErrorCode], tuple[float, ErrorCode]] = {
     ("Produce", ErrorCode.THROTTLING_QUOTA_EXCEEDED): (inf, ErrorCode.NOT_ENOUGH_REPLICAS),
     ("DeleteRecords", ErrorCode.THROTTLING_QUOTA_EXCEEDED): (inf, ErrorCode.REQUEST_TIMED_OUT),
     ("Produce", ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT): (inf, ErrorCode.INVALID_RECORD),
+    # The transaction coordinator has refused the first batch of a transaction (KIP-890).
+    ("Produce", ErrorCode.PRODUCER_FENCED): (inf, ErrorCode.INVALID_PRODUCER_EPOCH),
+    ("Produce", ErrorCode.CONCURRENT_TRANSACTIONS): (12, ErrorCode.NOT_ENOUGH_REPLICAS),
+    ("Produce", ErrorCode.TRANSACTION_ABORTABLE): (11, ErrorCode.INVALID_TXN_STATE),
     ("Metadata", ErrorCode.LISTENER_NOT_FOUND): (6, ErrorCode.LEADER_NOT_AVAILABLE),
 }
 

@@ -34,6 +34,9 @@ from .partition_errors import partition_error
 HINTS_FROM = 10
 """The first version in which an error response names the new leader (KIP-951)."""
 
+ADDS_PARTITIONS_FROM = 12
+"""The first version in which the first batch of a transaction adds its partition (KIP-890)."""
+
 ZSTD_FROM = 7
 """The first version whose clients know zstd (KIP-110)."""
 
@@ -72,10 +75,22 @@ async def produce(request: ProduceRequest, context: RequestContext) -> ProduceRe
     acks = request.acks or 1  # also for acks=0 the broker must report errors to this function
     if batches:
         every = [*batches.values()]
+        transactional_id, adds = request.transactional_id or "", context.version >= ADDS_PARTITIONS_FROM
         for at in range(0, len(every), BATCHES_PER_TURN):
             some = every[at : at + BATCHES_PER_TURN]
-            context.tell(BROKER, Produce(context.number, acks, request.timeout_ms, some, kafka_client=True))
-        produced = await _await_answers(context, len(batches))
+            context.tell(
+                BROKER,
+                Produce(
+                    context.number,
+                    acks,
+                    request.timeout_ms,
+                    some,
+                    kafka_client=True,
+                    transactional_id=transactional_id,
+                    adds_partitions=adds,
+                ),
+            )
+        produced = await await_answers(context, len(batches))
         answers.update((place, produced[batch.partition]) for place, batch in batches.items())
     response = respond(request, batches, answers, context)
     if request.acks == 0:
@@ -89,7 +104,7 @@ def _overtakes(refused: RefusedBatches[tuple[str, int]], place: tuple[str, int],
     return len(records) >= HEADER_SIZE and refused.holds_back(place, parse_header(records), now)
 
 
-async def _await_answers(context: RequestContext, count: int) -> dict[Partition, ProducedBatch]:
+async def await_answers(context: RequestContext, count: int) -> dict[Partition, ProducedBatch]:
     """Await the broker's answers to `count` batches. It answers each batch as soon as possible."""
     produced: dict[Partition, ProducedBatch] = {}
     while len(produced) < count:

@@ -1,6 +1,4 @@
-"""DescribeProducers and ListTransactions: the idempotent producers that a replica knows, and their transactions, of
-which there are none (KIP-664).
-"""
+"""DescribeProducers: the producers that a replica knows, with their open transactions (KIP-664)."""
 
 from __future__ import annotations
 
@@ -13,22 +11,8 @@ from ..messages.describe_producers import (
     ProducerState,
     TopicResponse,
 )
-from ..messages.list_transactions import ListTransactionsRequest, ListTransactionsResponse
 from ..metadata_view import MetadataView
 from ..request_context import RequestContext
-
-TRANSACTION_STATES = frozenset(
-    {
-        "Empty",
-        "Ongoing",
-        "PrepareCommit",
-        "PrepareAbort",
-        "CompleteCommit",
-        "CompleteAbort",
-        "Dead",
-        "PrepareEpochFence",
-    }
-)
 
 
 async def describe_producers(request: DescribeProducersRequest, context: RequestContext) -> DescribeProducersResponse:
@@ -54,11 +38,13 @@ def _producers(view: MetadataView, name: str, index: int) -> PartitionResponse:
     if replica is None or replica.damaged:
         return PartitionResponse(index, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     producers = [
-        ProducerState(producer_id, known.epoch, known.last_sequence, known.last_timestamp, coordinator_epoch=-1)
+        ProducerState(
+            producer_id,
+            known.epoch,
+            known.last_sequence,
+            known.last_timestamp,
+            coordinator_epoch=-1,
+        )
         for producer_id, known in replica.log.producers.states.items()
     ]
     return PartitionResponse(index, active_producers=producers)
-
-
-async def list_transactions(request: ListTransactionsRequest, context: RequestContext) -> ListTransactionsResponse:
-    return ListTransactionsResponse(unknown_state_filters=sorted(set(request.state_filters) - TRANSACTION_STATES))

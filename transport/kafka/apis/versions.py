@@ -1,7 +1,7 @@
 """ApiVersions: returns the supported APIs and their versions. Every client sends this request first.
 
-The only feature in the response is the cluster level. With the feature `transaction.version` 2, clients would use the
-second version of transactions (KIP-890).
+The features in the response are the cluster level and `transaction.version`. Java's producer follows KIP-890 because of
+that feature alone, so it appears together with the versions of the requests that KIP-890 needs.
 """
 
 from __future__ import annotations
@@ -20,9 +20,11 @@ from ..messages.api_versions import (
     SupportedFeatureKey,
 )
 from ..request_context import RequestContext
-from ..supported_apis import shown
+from ..supported_apis import TRANSACTIONS_LEVEL, shown
 from ..wire import Records
 from .features import LEVEL_FEATURE
+
+TRANSACTIONS_FEATURE = "transaction.version"
 
 SOFTWARE_FROM = 3
 """The first version in which a client names its software."""
@@ -39,12 +41,16 @@ async def api_versions(request: ApiVersionsRequest, context: RequestContext) -> 
     ):
         return ApiVersionsResponse(error_code=ErrorCode.INVALID_REQUEST)
     level = context.view.image.level
-    return ApiVersionsResponse(
+    response = ApiVersionsResponse(
         api_keys=_keys(level),
         supported_features=[SupportedFeatureKey(LEVEL_FEATURE, 1, HIGHEST_LEVEL)],
         finalized_features_epoch=level,  # the epoch must rise with each change, as the level does
         finalized_features=[FinalizedFeatureKey(LEVEL_FEATURE, level, level)],
     )
+    if level >= TRANSACTIONS_LEVEL:
+        response.supported_features.append(SupportedFeatureKey(TRANSACTIONS_FEATURE, 2, 2))
+        response.finalized_features.append(FinalizedFeatureKey(TRANSACTIONS_FEATURE, 2, 2))
+    return response
 
 
 def unsupported_version(unknown: UnknownApi, level: int) -> list[Records]:

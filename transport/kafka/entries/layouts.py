@@ -14,12 +14,14 @@ from typing import Literal, NamedTuple
 from ..api_keys import Api
 from ..wire import Schema
 
-Kind = Literal["group", "topic", "partition"]
+Kind = Literal["group", "topic", "partition", "transaction", "producer"]
 
 KEYS: dict[Kind, tuple[str, ...]] = {  # the fields that identify an entry of a list
     "group": ("group_id", "key"),
     "topic": ("name", "topic", "resource_name"),
     "partition": ("index", "partition", "partition_index", "partition_id"),
+    "transaction": ("transactional_id", "v3_and_below_transactional_id"),
+    "producer": ("producer_id",),
 }
 
 
@@ -66,6 +68,13 @@ LEVELS: dict[str, Levels] = {
     "CreatePartitions": (Level("topic", "topics", "results"),),
     "DescribeTopicPartitions": (_TOPICS,),
     "DescribeProducers": (_TOPICS, _INDEXES),
+    "AddPartitionsToTxn": (
+        Level("topic", "v3_and_below_topics", "results_by_topic_v3_and_below"),
+        Level("partition", "partitions", "results_by_partition"),
+    ),
+    "TxnOffsetCommit": (_TOPICS, _PARTITIONS),
+    "WriteTxnMarkers": (Level("producer", "markers", "markers"), _TOPICS, _INDEXES),
+    "DescribeTransactions": (Level("transaction", "transactional_ids", "transaction_states"),),
     "DeleteRecords": (_TOPICS, _PARTITIONS),
     "OffsetForLeaderEpoch": (_TOPICS, _PARTITIONS),
     "DescribeConfigs": (Level("topic", "resources", "results"),),
@@ -114,6 +123,8 @@ def key_of(entry: object, kind: Kind) -> object:
 
 def narrowed(subject: Subject, entry: object, kind: Kind, topic_name: TopicName) -> Subject:
     """Add what an entry names to the subject of the entry around it."""
+    if kind in ("transaction", "producer"):
+        return subject
     key = key_of(entry, kind)
     if isinstance(key, int):
         return subject._replace(partition=key)

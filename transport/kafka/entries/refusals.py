@@ -19,6 +19,7 @@ from ..request_context import RequestContext
 from ..wire import ELEMENTS_PER_SLICE, Schema
 from .layouts import KEYS, Kind, Levels, Subject, TopicName, key_of, levels_of, narrowed, schema_of
 
+_ERROR_FIELDS = ("error_code", "partition_error_code")
 _ECHOED = ("topic_id", "resource_type", "member_id")
 _UNKNOWN = (  # -1 beside an error
     *("base_offset", "high_watermark", "low_watermark", "committed_offset"),
@@ -112,7 +113,8 @@ class Splitter:
 
 def refused(answer: Schema, refusal: Refusal) -> Schema:
     """Put the error into this answer, and return the answer."""
-    values = {"error_code": refusal.error, "error_message": refusal.message, **dict.fromkeys(_UNKNOWN, -1)}
+    values = {"error_message": refusal.message, **dict.fromkeys(_ERROR_FIELDS, refusal.error)}
+    values |= dict.fromkeys(_UNKNOWN, -1)
     _fill(answer, values | dict(refusal.fields))
     return answer
 
@@ -133,7 +135,7 @@ async def merged(response: Schema, errors: Schema, context: RequestContext, topi
             found = places.get(_identity(entry, kind, topic_name))
             if not found:
                 entries.append(entry)
-            elif getattr(entry, "error_code", 0):
+            elif any(getattr(entry, field, 0) for field in _ERROR_FIELDS):
                 entries[found.pop()] = entry
             else:
                 yield from merge(entries[found.pop()], entry, levels[1:])
@@ -147,6 +149,8 @@ async def merged(response: Schema, errors: Schema, context: RequestContext, topi
 
 
 def _identity(entry: Schema, kind: Kind, topic_name: TopicName) -> object:
+    if kind in ("transaction", "producer"):
+        return key_of(entry, kind)
     subject = narrowed(Subject(), entry, kind, topic_name)
     if subject == Subject():  # an unknown topic has only its id
         return getattr(entry, "topic_id", None), getattr(entry, "resource_type", None)
@@ -184,7 +188,7 @@ def _fill(answer: Schema, values: dict[str, object]) -> None:
 
 
 def _has_error(schema: type[Schema]) -> bool:
-    return "error_code" in schema.__struct_fields__
+    return any(field in schema.__struct_fields__ for field in _ERROR_FIELDS)
 
 
 @cache

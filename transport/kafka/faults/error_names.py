@@ -7,11 +7,7 @@ ERRORS = {  # applications must handle these too, whether or not this cluster ha
     "TOPIC_AUTHORIZATION_FAILED": 29,
     "GROUP_AUTHORIZATION_FAILED": 30,
     "CLUSTER_AUTHORIZATION_FAILED": 31,
-    "INVALID_PRODUCER_ID_MAPPING": 49,
-    "CONCURRENT_TRANSACTIONS": 51,
-    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": 53,
     "TOPIC_DELETION_DISABLED": 73,
-    "PRODUCER_FENCED": 90,
 } | {error.name: error.value for error in ErrorCode if error is not ErrorCode.NONE}
 
 

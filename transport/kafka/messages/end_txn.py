@@ -1,4 +1,4 @@
-"""Kafka's EndTxn (API key 26), versions 0 to 4.
+"""Kafka's EndTxn (API key 26), versions 0 to 5.
 
 Written by tools/kafka_messages.py: do not edit.
 """
@@ -39,12 +39,17 @@ def write_request(w: Writer, value: EndTxnRequest, version: int) -> None:
 class EndTxnResponse(Schema):
     throttle_time_ms: int = 0
     error_code: int = 0
+    producer_id: int = -1
+    producer_epoch: int = -1
 
 
 def read_response(r: Reader, version: int) -> EndTxnResponse:
     value = EndTxnResponse()
     value.throttle_time_ms = r.int32()
     value.error_code = r.int16()
+    if version >= 5:
+        value.producer_id = r.int64()
+        value.producer_epoch = r.int16()
     r.tags()
     return value
 
@@ -52,4 +57,7 @@ def read_response(r: Reader, version: int) -> EndTxnResponse:
 def write_response(w: Writer, value: EndTxnResponse, version: int) -> None:
     w.int32(value.throttle_time_ms)
     w.int16(value.error_code)
+    if version >= 5:
+        w.int64(value.producer_id)
+        w.int16(value.producer_epoch)
     w.tags()

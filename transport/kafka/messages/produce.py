@@ -1,4 +1,4 @@
-"""Kafka's Produce (API key 0), versions 3 to 11.
+"""Kafka's Produce (API key 0), versions 3 to 12.
 
 Written by tools/kafka_messages.py: do not edit.
 """

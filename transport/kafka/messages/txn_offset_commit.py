@@ -1,4 +1,4 @@
-"""Kafka's TxnOffsetCommit (API key 28), versions 0 to 4.
+"""Kafka's TxnOffsetCommit (API key 28), versions 0 to 5.
 
 Written by tools/kafka_messages.py: do not edit.
 """

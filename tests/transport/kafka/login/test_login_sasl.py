@@ -25,7 +25,7 @@ from barnabas.transport.kafka.login.settings import STRANGERS_BYTES, LoginSettin
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
 from barnabas.transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest
 from barnabas.transport.kafka.messages.sasl_handshake import SaslHandshakeRequest
-from barnabas.transport.kafka.supported_apis import SERVED_VERSIONS
+from barnabas.transport.kafka.supported_apis import served_versions
 from barnabas.transport.passwords import false_credential
 from support.certificates import TokenIssuer
 from support.kafka_client import Closed, batch, produce_request
@@ -193,7 +193,7 @@ def test_others_are_served_while_a_password_is_checked_and_a_client_that_leaves_
 def test_a_stranger_may_send_only_three_requests():
     broker = StandIn()
     with sasl(broker) as place:
-        for key, versions in SERVED_VERSIONS.items():
+        for key, versions in served_versions(2).items():
             if APIS[key].name not in ("ApiVersions", "SaslHandshake", "SaslAuthenticate"):
                 with place.client() as client:
                     client.send((20).to_bytes(4) + key.to_bytes(2) + versions[0].to_bytes(2) + bytes(16))
