@@ -33,6 +33,7 @@ class ProducerExpiration:
         expiration_ms = int(self._metadata.image.broker_config(PRODUCER_EXPIRATION, self._me))
         for replica in self._round_robin.next()[0]:
             replica.log.producers.expire(ctx.now, ctx.wall, expiration_ms)
+            replica.log.last_stable(replica.hw)  # forgets the committed markers, also where no client reads
 
     def time_skipped(self, ms: int, ctx: Context) -> None:
         """A test has skipped time: check all replicas at once."""

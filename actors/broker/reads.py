@@ -4,6 +4,9 @@ A leader with a valid lease returns only committed records, which are below the 
 leader does not know at first which records are committed. Until its high watermark reaches the start of its own epoch,
 it answers OFFSET_NOT_AVAILABLE; otherwise the reported high watermark could go back later (KIP-207).
 
+With `read_committed` the log ends at the last stable offset, and an answer lists the aborted transactions among its
+records. The client skips their records.
+
 Compaction keeps some batches without records, for replicas and producers. Several Kafka clients stop or loop when an
 answer begins or ends with such a batch. So consumers get one only if it is the last committed batch, and nothing else
 would take them to the high watermark.
@@ -31,6 +34,7 @@ from ..messages.consume import (
     EARLIEST,
     LATEST,
     NEWEST,
+    AbortedTransaction,
     Consume,
     Consumed,
     ConsumedPartition,
@@ -157,13 +161,13 @@ class Reads:
         failed = False
         for wanted in request.partitions:
             at_once = None if whole is None else _share(unread, whole)
-            part = self._read(wanted, left, at_once, ctx, first=size == 0)
+            part = self._read(wanted, left, at_once, ctx, first=size == 0, read_committed=request.read_committed)
             parts.append(part)
             failed = failed or part.error is not ErrorCode.NONE
             given = read = 0 if part.records is None else len(part.records)
             if isinstance(part, PartlyConsumed) and part.stored is not None:
                 given, read = len(part.stored), part.stored.in_memory
-            if size + given > 0 and missing > given and self._has_more(wanted, given, ctx):
+            if size + given > 0 and missing > given and self._has_more(request, wanted, given, ctx):
                 # Whole batches seldom fill their room exactly, and waiting would not add any.
                 missing -= max(given, min(wanted.max_bytes, left))
             else:
@@ -176,13 +180,23 @@ class Reads:
         ctx.send(sender, Consumed(request.id, parts))
         return True
 
-    def _has_more(self, wanted: ConsumePartition, given: int, ctx: Context) -> bool:
-        """Whether a partition has committed records beyond the `given` bytes that were just read."""
+    def _has_more(self, request: Consume, wanted: ConsumePartition, given: int, ctx: Context) -> bool:
+        """Whether a partition has records for this reader beyond the `given` bytes that were just read."""
         replica = self._served_partitions.find(wanted.partition, wanted.leader_epoch, ctx)
-        return isinstance(replica, Replica) and (replica.log.read_to if given else wanted.offset) < replica.hw
+        if not isinstance(replica, Replica):
+            return False
+        limit = replica.last_stable if request.read_committed else replica.hw
+        return (replica.log.read_to if given else wanted.offset) < limit
 
     def _read(
-        self, wanted: ConsumePartition, left: int, at_once: int | None, ctx: Context, *, first: bool
+        self,
+        wanted: ConsumePartition,
+        left: int,
+        at_once: int | None,
+        ctx: Context,
+        *,
+        first: bool,
+        read_committed: bool,
     ) -> ConsumedPartition:
         """Read one partition. `at_once` limits the bytes that are read now; the client reads the others later. None:
         read all now.
@@ -192,7 +206,11 @@ class Reads:
             leader, epoch = self._served_partitions.where(wanted.partition)
             return ConsumedPartition(wanted.partition, replica, leader=leader, leader_epoch=epoch)
         hw = replica.readable_hw
-        limit = replica.hw
+        limit, stable = replica.hw, -1
+        aborted: tuple[AbortedTransaction, ...] = ()
+        if replica.log.producers.transactional:
+            stable = replica.last_stable
+            limit = stable if read_committed else limit
         size = min(wanted.max_bytes, left)
         records: Payload | StoredRecords | None = None
         try:
@@ -208,19 +226,28 @@ class Reads:
                 if len(records):
                     replica.bytes_out += len(records)
                     replica.records_out += max(0, replica.log.read_to - wanted.offset)
+                    if stable >= 0 and read_committed:
+                        aborts = replica.log.aborts.overlapping(wanted.offset, replica.log.read_to)
+                        aborted = tuple(AbortedTransaction(abort.producer_id, abort.first_offset) for abort in aborts)
                 else:
                     records = None
         except OffsetNotInLog:
-            return self._part(replica, ErrorCode.OFFSET_OUT_OF_RANGE, hw)
+            return self._part(replica, ErrorCode.OFFSET_OUT_OF_RANGE, hw, stable)
         except PARTITION_ERRORS as error:
             self._on_failure(wanted.partition, error, ctx)
-            return self._part(replica, ErrorCode.KAFKA_STORAGE_ERROR, hw)
-        return self._part(replica, ErrorCode.NONE, hw, records)
+            return self._part(replica, ErrorCode.KAFKA_STORAGE_ERROR, hw, stable)
+        return self._part(replica, ErrorCode.NONE, hw, stable, records, aborted)
 
     def _part(
-        self, replica: Replica, error: ErrorCode, hw: int, records: Payload | StoredRecords | None = None
+        self,
+        replica: Replica,
+        error: ErrorCode,
+        hw: int,
+        stable: int,
+        records: Payload | StoredRecords | None = None,
+        aborted: tuple[AbortedTransaction, ...] = (),
     ) -> ConsumedPartition:
-        where, start = (replica.leader, replica.leader_epoch, replica.hw), replica.log.start
+        where, start = (replica.leader, replica.leader_epoch, replica.hw, stable, aborted), replica.log.start
         if isinstance(records, StoredRecords):
             return PartlyConsumed(replica.partition, error, hw, start, None, *where, stored=records)
         return ConsumedPartition(replica.partition, error, hw, start, records, *where)
@@ -253,7 +280,7 @@ class Reads:
         queries, found, work = search.request.queries, search.found, 0
         while len(found) < len(queries) and work < QUERIES_PER_TURN:
             query = queries[len(found)]
-            found.append(self._offset(query, ctx))
+            found.append(self._offset(query, ctx, read_committed=search.request.read_committed))
             work += 1 if query.timestamp in (EARLIEST, LATEST) else QUERIES_PER_TURN // TIME_SEARCHES_PER_TURN
         if len(found) == len(queries):
             ctx.send(search.sender, OffsetsFound(search.request.id, found))
@@ -265,7 +292,7 @@ class Reads:
         if self._searches:
             ctx.set_timer(SearchTimer(), 0)
 
-    def _offset(self, query: OffsetQuery, ctx: Context) -> FoundOffset:
+    def _offset(self, query: OffsetQuery, ctx: Context, *, read_committed: bool) -> FoundOffset:
         replica = self._served_partitions.find(query.partition, query.leader_epoch, ctx)
         if not isinstance(replica, Replica):
             leader, epoch = self._served_partitions.where(query.partition)
@@ -277,11 +304,12 @@ class Reads:
         hw = replica.readable_hw
         if hw < 0:
             return FoundOffset(query.partition, ErrorCode.OFFSET_NOT_AVAILABLE, -1, -1, *where)
+        end = replica.last_stable if read_committed else hw
         if query.timestamp == LATEST:
-            return FoundOffset(query.partition, ErrorCode.NONE, hw, -1, *where, log.epochs.epoch_at(hw))
+            return FoundOffset(query.partition, ErrorCode.NONE, end, -1, *where, log.epochs.epoch_at(end))
         try:
             newest = query.timestamp == NEWEST
-            found = log.newest(limit=hw) if newest else log.offset_for_time(query.timestamp, limit=hw)
+            found = log.newest(limit=end) if newest else log.offset_for_time(query.timestamp, limit=end)
         except PARTITION_ERRORS as error:
             self._on_failure(query.partition, error, ctx)
             return FoundOffset(query.partition, ErrorCode.KAFKA_STORAGE_ERROR)

@@ -193,6 +193,11 @@ class Replica:
             return -1
         return self._hw
 
+    @property
+    def last_stable(self) -> int:
+        """The offset up to which readers of committed transactions may read."""
+        return self.log.last_stable(self.hw)
+
     def lead(self, me: int, state: PartitionState, now: Millis) -> None:
         """Become the leader. The epoch is written to the epoch cache before any request is served (KAFKA-7415). The
         high watermark stays.

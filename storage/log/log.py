@@ -4,6 +4,7 @@
         partition.metadata          the topic id; it distinguishes a deleted topic from a new one with the same name
         leader-epoch-checkpoint     see `leader_epochs`
         log-start                   the log start offset, once it is not 0
+        aborts                      see `abort_index`; it exists from the first aborted transaction on
         %020d.log .index .timeindex see `segment`; these files exist from the first record on
         %020d.producers             see `producer_state`; written at each roll and every 64 MiB ("os": 1 GiB)
 
@@ -32,7 +33,8 @@ from collections import deque
 import msgspec
 
 from ..disk.interface import Buffer, Disk, DiskFull, Generation
-from ..records.batch import BatchHeader, InvalidBatch, check_crc, iter_headers, parse_header, patch
+from ..records.batch import CONTROL, BatchHeader, InvalidBatch, check_crc, iter_headers, parse_header, patch
+from ..records.markers import Marker, decode_marker
 from ..uuids import format_uuid
 from .leader_epochs import LeaderEpochCache
 from .producer_snapshots import ProducerSnapshots
@@ -178,6 +180,8 @@ class Log(SegmentChain):
                 self._swapper.rename_later(segment)
         if recovered.clean or not (self.segments or self.start):
             return
+        if recovered.missing:
+            self.save_aborts()
         for offset, snapshot in recovered.missing:
             self.disk.replace(snapshot_path(self.directory, offset), snapshot)
             self._snapshots.offsets.append(offset)
@@ -264,13 +268,20 @@ class Log(SegmentChain):
         """The newest leader epoch. Only a leader's log may be without a batch of this epoch."""
         return self.epochs.latest
 
+    def last_stable(self, hw: int) -> int:
+        """Return the last stable offset for a high watermark. Every transaction with a record below it has a marker
+        below `hw`.
+        """
+        producers = self._snapshots.producers
+        return min(hw, max(self.start, producers.last_stable(hw))) if producers.transactional else hw
+
     # Appending
 
     def append(self, batch: Buffer, epoch: int, now_ms: int) -> Appended:
         """Append a batch as leader. Sets its base offset and leader epoch. The log changes and keeps a writable
         batch, so do not change it later.
 
-        Call `check_incoming` and `producers.check` first.
+        Call `check_incoming` and `producers.check` first, unless the batch is a transaction marker.
         """
         data = bytearray(batch) if isinstance(batch, bytes) else batch
         patch(data, self.end, epoch)
@@ -279,7 +290,8 @@ class Log(SegmentChain):
         assert len(data) <= self.settings.max_batch_bytes, f"a batch of {header.size} bytes is above the limit"
         if epoch != self.epochs.latest:
             self.assign_epoch(epoch)
-        appended = self._write(data, [header], now_ms)
+        markers = {header.base_offset: decode_marker(data)} if header.attributes & CONTROL else None
+        appended = self._write(data, [header], now_ms, markers)
         self.tail.add(appended.base_offset, appended.last_offset, data)
         return appended
 
@@ -290,6 +302,7 @@ class Log(SegmentChain):
         An empty log may begin inside of a batch, if records were deleted up to an offset within this batch.
         """
         headers: list[BatchHeader] = []
+        markers: dict[int, Marker] = {}
         expected, epoch, most = self.end, self.epochs.epoch_at(self.end - 1), self.settings.max_batch_bytes
         for position, header in iter_headers(data):
             if not headers and not self.segments and header.base_offset < self.start == expected < header.next_offset:
@@ -301,6 +314,8 @@ class Log(SegmentChain):
                 raise InvalidBatch("too_large", f"a batch of {header.size} bytes, at most {most}")
             if not check_crc(data, header, position):
                 raise InvalidBatch("bad_crc", f"the CRC of the batch at offset {expected} is not {header.crc:#010x}")
+            if header.attributes & CONTROL:
+                markers[header.base_offset] = decode_marker(data[position : position + header.size])
             headers.append(header)
             expected, epoch = header.next_offset, header.leader_epoch
         if not headers:
@@ -309,7 +324,7 @@ class Log(SegmentChain):
         if not headers[0].leader_epoch == headers[-1].leader_epoch == epochs.latest:
             epochs = self._epochs_with(headers)
             self.write_epochs(epochs)
-        appended = self._write(data, headers, headers[-1].max_timestamp)
+        appended = self._write(data, headers, headers[-1].max_timestamp, markers)
         if len(data) > FOLLOWER_CACHE_BYTES:
             self.tail.clear()
         else:
@@ -334,7 +349,10 @@ class Log(SegmentChain):
             epochs.assign(header.leader_epoch, header.base_offset if epochs.entries else self.start)
         return epochs
 
-    def _write(self, data: Buffer, headers: list[BatchHeader], now_ms: int) -> Appended:
+    def _write(
+        self, data: Buffer, headers: list[BatchHeader], now_ms: int, markers: dict[int, Marker] | None
+    ) -> Appended:
+        """Write batches. `markers` has the content of the transaction markers among them, by offset."""
         size = len(data)
         segment = self._segment_for(headers, size, now_ms)
         generation = self.disk.append(segment.path, data, lazy=self.lazy)
@@ -342,7 +360,10 @@ class Log(SegmentChain):
             segment.created = generation
         for header in headers:
             segment.note(header)
-            self._snapshots.producers.apply(header)
+            if markers and header.base_offset in markers:
+                self._end_transaction(header, markers[header.base_offset])
+            else:
+                self._snapshots.producers.apply(header)
         self.end = end = segment.end
         counted = size // LAZY_SNAPSHOT_DIVISOR if self.lazy else size
         self._since_snapshot += counted + self.settings.batch_cost * len(headers)
@@ -354,6 +375,11 @@ class Log(SegmentChain):
         if segment.index is not None and len(segment.index.offsets) - segment.index_saved >= LAZY_ENTRIES:
             self.save_index(segment, lazy=True)
         return Appended(headers[0].base_offset, end - 1, generation, size)
+
+    def _end_transaction(self, header: BatchHeader, marker: Marker) -> None:
+        abort = self._snapshots.producers.end(header, marker)
+        if abort is not None:
+            self.aborts.add(abort)
 
     def assign_epoch(self, epoch: int) -> Generation | None:
         """Begin `epoch` at the end of the log, as leader. Returns None if the epoch has begun already."""
@@ -417,6 +443,7 @@ class Log(SegmentChain):
         self.disk.flush_lazy(index_path(self.directory, segment.base))
         self.disk.flush_lazy(timeindex_path(self.directory, segment.base))
         try:
+            self.save_aborts()
             self.disk.replace(snapshot_path(self.directory, self.end), self._snapshots.producers.encode(self.end))
         except DiskFull:
             return
@@ -491,10 +518,14 @@ class Log(SegmentChain):
             raise self._reader.corrupt(bad.offset, bad.sentence) from None
 
     def _replay(self) -> None:
-        """Compute the producer states from the newest readable snapshot and the batch headers after it."""
+        """Compute the producer states and the aborts from the newest readable snapshot and the batches after it."""
         start = self._snapshots.restore(self.start)
-        for header in self.batches_from(start):
-            self._snapshots.producers.apply(header)
+        self.aborts.truncate(start)
+        for header, marker in self._reader.replay(start, self.end):
+            if marker is None:
+                self._snapshots.producers.apply(header)
+            else:
+                self._end_transaction(header, marker)
 
     def reset_to(self, offset: int, purged: int = -1, producers: ProducerStates | None = None) -> Generation:
         """Delete all records. The next record gets `offset`. The caller must first set the recovery point to 0 durably.
@@ -513,6 +544,7 @@ class Log(SegmentChain):
             self._snapshots.drop(taken)
         self.start = self.end = self._safe_end = offset
         self._trimmer.reset()
+        self.aborts.clear()
         self.cleaned = 0
         self._unsynced.clear()
         self.cursors.clear()

@@ -16,9 +16,10 @@ from collections.abc import Iterator
 from ..disk.interface import Buffer
 from ..records.batch import HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, parse_header
 from ..records.keys import body_of
+from ..records.markers import Marker, is_marker
 from ..records.search import first_record_from
 from .leader_epochs import LeaderEpochCache
-from .segment import BadBatch, Segment, batch_fault, walk
+from .segment import BadBatch, Segment, batch_fault, read_marker, walk
 from .segment_chain import SegmentChain
 
 READ_AHEAD = 8 << 10
@@ -177,6 +178,23 @@ class LogReader:
             for _, header in self.walk(segment, offset):
                 if header.last_offset >= offset:
                     yield header
+
+    def replay(self, offset: int, end: int) -> Iterator[tuple[BatchHeader, Marker | None]]:
+        """Like `batches_from`, but only below `end`, and with the content of each transaction marker."""
+        chain = self._chain
+        for segment in chain.segments[max(0, bisect_right(chain.bases, offset) - 1) :]:
+            if segment.end <= offset or not segment.size:
+                continue
+            for position, header in self.walk(segment, offset):
+                if header.base_offset >= end:
+                    return
+                if header.last_offset < offset:
+                    continue
+                try:
+                    marker = read_marker(chain.disk, segment.path, position, header) if is_marker(header) else None
+                except BadBatch as bad:
+                    raise self.corrupt(bad.offset, bad.sentence) from None
+                yield header, marker
 
     def walk(self, segment: Segment, offset: int) -> Iterator[tuple[int, BatchHeader]]:
         position, expected = self._find(segment, offset)

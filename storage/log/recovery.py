@@ -12,7 +12,8 @@ Above the recovery point recovery reads whole batches and checks the CRC. Below,
 newest usable producer snapshot. A snapshot is usable if it is *below* the recovery point (or at it after a clean
 shutdown), because then the records before it are durable too. Of the sealed segments before that snapshot, only the
 first and the last batches are checked. Snapshots, epoch entries and index entries from above the recovery point may
-belong to records that a truncation has removed, so they are ignored.
+belong to records that a truncation has removed, so they are ignored. A snapshot is also unusable if the index of
+aborts lacks an abort below it (`abort_index`).
 
 There is one exception: the snapshot at the start of the first segment, if the log start is there or later. Only this
 snapshot has the states of the producers whose records were deleted. Without it a repeated batch would count as a new
@@ -39,9 +40,21 @@ from crc32c import crc32c
 
 from ..disk.interface import DiskReader
 from ..records.batch import HEADER_SIZE, BatchHeader, parse_header
+from ..records.markers import is_marker
+from .abort_index import ABORTS, AbortIndex
 from .leader_epochs import EpochEntry, LeaderEpochCache
 from .producer_state import ProducerStates
-from .segment import SNAPSHOT_SUFFIX, BadBatch, Segment, batch_fault, segments_in, snapshot_path, timeindex_path, walk
+from .segment import (
+    SNAPSHOT_SUFFIX,
+    BadBatch,
+    Segment,
+    batch_fault,
+    read_marker,
+    segments_in,
+    snapshot_path,
+    timeindex_path,
+    walk,
+)
 from .settings import LogSettings
 
 EPOCH_CHECKPOINT = "leader-epoch-checkpoint"
@@ -102,6 +115,7 @@ class Recovered(msgspec.Struct, frozen=True):
     truncated_bytes: int = 0  # the size of the torn tail, which `Log.open` will cut
     segments: tuple[Segment, ...] = ()
     producers: ProducerStates = msgspec.field(default_factory=ProducerStates)
+    aborts: AbortIndex = msgspec.field(default_factory=AbortIndex)
     snapshots: tuple[int, ...] = ()  # offsets of the usable producer snapshots
     doomed: tuple[str, ...] = ()  # files to delete
     durable: int = 0  # everything below this offset needs no new flush
@@ -165,6 +179,7 @@ class _Recovery:
         self.usable: list[int] = []  # offsets of the usable producer snapshots
         self.checkpointed = False  # whether the epochs below the recovery point come from the checkpoint
         self.producers = ProducerStates()
+        self.aborts = AbortIndex()
         self.replayed = 0  # the offset up to which `producers` is complete
 
     def run(self) -> Recovered:
@@ -181,7 +196,10 @@ class _Recovery:
         if bases and bases[0] > max(self.log_start, self.known):
             self._drop(bases)
             bases = []
+        if ABORTS in names:
+            self.aborts = AbortIndex.read(self.reader, self.directory, self.log_start)
         walk_from = self._begin(names, bases)
+        self.aborts.truncate(self.replayed)
         self.end = bases[0] if bases else self.log_start
         try:
             if bases and bases[0] > self.log_start:
@@ -197,6 +215,7 @@ class _Recovery:
             self._drop([segment.base for segment in self.segments])
             self.segments, self.producers, self.epochs = [], ProducerStates(), LeaderEpochCache()
             self.usable, self.end = [], self.log_start
+            self.aborts.clear()
         start = min(self.log_start, self.end)
         self.epochs.truncate_from_end(self.end)
         self.epochs.truncate_from_start(start)
@@ -211,6 +230,7 @@ class _Recovery:
             truncated_bytes=self.truncated,
             segments=tuple(self.segments),
             producers=self.producers,
+            aborts=self.aborts,
             snapshots=tuple(offset for offset in self.usable if offset <= self.end),
             doomed=tuple(self.to_delete),
             durable=min(self.known, self.end),
@@ -272,7 +292,8 @@ class _Recovery:
             at, states = ProducerStates.decode(self.reader.read(path, 0, self.reader.size(path) or 0))
         except ValueError:
             return None
-        return states if at == offset else None
+        complete = states.last_abort < max(self.aborts.saved_to, self.log_start)
+        return states if at == offset and complete else None
 
     # Segments
 
@@ -341,11 +362,11 @@ class _Recovery:
             else:
                 segment.resume(self.reader, segment.base, size, self.compacted)
             self.end = expected
-            for _, header in walk(
+            for at, header in walk(
                 self.reader, segment.path, position=position, expected=expected, stop=size,
                 epoch=self.epochs.epoch_at(expected - 1), crc_from=crc_from, compacted=self.compacted,
             ):  # fmt: skip
-                self._take(segment, header)
+                self._take(segment, at, header)
         except BadBatch as bad:
             if bad.offset < self.known:
                 raise _Corrupt(f"segment {segment.base}, byte {bad.position}: {bad.sentence}") from None
@@ -353,7 +374,7 @@ class _Recovery:
             return False
         return True
 
-    def _take(self, segment: Segment, header: BatchHeader) -> None:
+    def _take(self, segment: Segment, position: int, header: BatchHeader) -> None:
         base, end, epoch = header.base_offset, header.next_offset, header.leader_epoch
         if self.clean and end > self.known:
             raise _NotClean
@@ -361,11 +382,14 @@ class _Recovery:
             expected = self.epochs.epoch_at(max(base, self.log_start))
             if epoch != expected:
                 raise _Corrupt(f"offset {base}: leader epoch {epoch}, the epoch checkpoint has {expected}")
+        if header.producer_id >= 0 and base >= self.replayed:
+            if not is_marker(header):
+                self.producers.apply(header)
+            elif abort := self.producers.end(header, read_marker(self.reader, segment.path, position, header)):
+                self.aborts.add(abort)
         if epoch > self.epochs.latest:
             self.epochs.assign(epoch, self._began(base))
         segment.note(header)
-        if header.producer_id >= 0 and base >= self.replayed:
-            self.producers.apply(header)
         self.end = end
 
     def _began(self, offset: int) -> int:

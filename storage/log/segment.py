@@ -20,7 +20,8 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
 
 from ..disk.interface import DiskReader, Generation
-from ..records.batch import HEADER_SIZE, BatchHeader, check_crc, header_fault, parse_header
+from ..records.batch import HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, header_fault, parse_header
+from ..records.markers import Marker, decode_marker
 
 SEGMENT_NAME = re.compile(r"(\d{20})\.log")
 SWAP_NAME = re.compile(r"(\d{20})-(\d{20})\.swap")
@@ -153,6 +154,14 @@ def walk(
         yield position, header
         position += size
         expected, epoch = following, leader_epoch
+
+
+def read_marker(reader: DiskReader, path: str, position: int, header: BatchHeader) -> Marker:
+    """Read the transaction marker that `walk` has found. Raises BadBatch."""
+    try:
+        return decode_marker(reader.read(path, position, header.size))
+    except InvalidBatch as invalid:
+        raise BadBatch(position, header.base_offset, str(invalid)) from None
 
 
 class OffsetIndex:

@@ -28,6 +28,7 @@ class SegmentChain:
         self.end = recovered.end
         self.purged = recovered.purged  # tombstones below this offset may have been removed; -1: the log has no gaps
         self.epochs = LeaderEpochCache(recovered.epochs)
+        self.aborts = recovered.aborts
         self.segments: list[Segment] = list(recovered.segments)
         self.bases = [segment.base for segment in self.segments]
         self.tail = TailCache(settings.tail_cache_bytes)
@@ -48,6 +49,12 @@ class SegmentChain:
 
     def write_epochs(self, epochs: LeaderEpochCache) -> Generation:
         return self.disk.replace(f"{self.directory}/{EPOCH_CHECKPOINT}", epochs.encode())
+
+    def save_aborts(self) -> None:
+        """Write the index of aborts, as each new producer snapshot requires. May raise DiskFull."""
+        if self.segments:
+            self.aborts.trim(min(self.bases[0], self.start))
+        self.aborts.save(self.disk, self.directory, self.end)
 
     # Segments
 

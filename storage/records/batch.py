@@ -46,7 +46,8 @@ _CRC = struct.Struct(">I")
 _PREFIX = struct.Struct(">qiibI")
 _COVERED = struct.Struct(">hiqqqhii")
 _SMALLEST_RECORD = 7
-_COMPRESSION, _LOG_APPEND_TIME, _TRANSACTIONAL, _CONTROL = 0x07, 0x08, 0x10, 0x20
+_COMPRESSION, _LOG_APPEND_TIME, _TRANSACTIONAL = 0x07, 0x08, 0x10
+CONTROL = 0x20
 DELETE_HORIZON = 0x40  # KIP-534: the base timestamp is the time from which the tombstones of this batch may be removed
 
 
@@ -101,7 +102,7 @@ class BatchHeader(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_control(self) -> bool:
-        return bool(self.attributes & _CONTROL)
+        return bool(self.attributes & CONTROL)
 
     @property
     def is_transactional(self) -> bool:
@@ -172,7 +173,7 @@ def check_incoming(buf: Buffer, max_bytes: int = MAX_BATCH) -> BatchHeader:
         raise InvalidBatch("bad_count", f"{header.count} records do not fill {header.last_offset_delta + 1} offsets")
     if header.count > MAX_BATCH_RECORDS:
         raise InvalidBatch("too_large", f"a batch has at most {MAX_BATCH_RECORDS} records, found {header.count}")
-    if header.attributes & _CONTROL:
+    if header.attributes & CONTROL:
         raise InvalidBatch("control", "control batches are written by brokers only")
     if header.attributes & _COMPRESSION > ZSTD:
         raise InvalidBatch("malformed", f"compression {header.compression} is not known")
@@ -262,7 +263,7 @@ def encode_batch(
     """
     if not records:
         raise ValueError("a batch has at least one record")
-    attributes = compression | (_TRANSACTIONAL if transactional else 0) | (_CONTROL if control else 0)
+    attributes = compression | (_TRANSACTIONAL if transactional else 0) | (CONTROL if control else 0)
     body, first, largest = _encode_records(records, timestamp)
     writer = (producer_id, producer_epoch, base_sequence)
     return _sealed(body, len(records), attributes, (first, largest), writer, base_offset, leader_epoch)

@@ -118,7 +118,9 @@ def test_bytes_are_bounded_but_one_batch_is_always_given() -> None:
 def test_a_read_does_not_wait_for_more_bytes_than_an_answer_holds(megabytes, answered, read_bytes) -> None:
     bench, many = Bench(), 64 << 20
     asked = (1, 30_000, many, many, [ConsumePartition(P0, 0, 0, many)])
-    bench.reads.consume(ASKER, ConsumePartly(*asked, read_bytes) if read_bytes else Consume(*asked), bench.ctx)
+    bench.reads.consume(
+        ASKER, ConsumePartly(*asked, read_bytes=read_bytes) if read_bytes else Consume(*asked), bench.ctx
+    )
     for _ in range(megabytes):
         bench.commit("x" * 1_000_000)
     assert (bench.answer() is not None) == answered
@@ -159,7 +161,7 @@ def test_damage_is_told_and_nothing_is_served() -> None:
 def test_an_answer_that_is_read_later_has_the_same_records(read_bytes: int, max_bytes: int) -> None:
     bench = Bench("abcde")
     part = ConsumePartition(P0, 0, 1, max_bytes)
-    bench.reads.consume(ASKER, ConsumePartly(1, 0, 1, 1 << 20, [part], read_bytes), bench.ctx)
+    bench.reads.consume(ASKER, ConsumePartly(1, 0, 1, 1 << 20, [part], read_bytes=read_bytes), bench.ctx)
     found = bench.answer()
     assert found is not None
     if isinstance(found, PartlyConsumed):
@@ -181,7 +183,7 @@ def test_all_partitions_together_have_no_more_in_memory_than_may_be_read() -> No
     for _ in range(20):
         bench.commit(word)
     much, little = ConsumePartition(P0, 0, 0, 1 << 20), ConsumePartition(P0, 0, 19, 1 << 20)
-    asked = ConsumePartly(1, 0, 1, 1 << 20, [much, little, much, little, little], 12 * size)
+    asked = ConsumePartly(1, 0, 1, 1 << 20, [much, little, much, little, little], read_bytes=12 * size)
     bench.reads.consume(ASKER, asked, bench.ctx)
     [told] = bench.ctx.drain(Consumed)
     found = [
@@ -193,7 +195,7 @@ def test_all_partitions_together_have_no_more_in_memory_than_may_be_read() -> No
 
 def test_a_delayed_read_takes_less_memory_than_one_that_is_answered_at_once() -> None:
     bench, many = Bench(), 4 << 20
-    asked = ConsumePartly(1, 500, 2_000_000, many, [ConsumePartition(P0, 0, 0, many)], many)
+    asked = ConsumePartly(1, 500, 2_000_000, many, [ConsumePartition(P0, 0, 0, many)], read_bytes=many)
     bench.reads.consume(ASKER, asked, bench.ctx)
     for _ in range(3):
         bench.commit("x" * 900_000)
@@ -356,7 +358,7 @@ def answers_to_the_end(log, max_bytes, read_bytes):
     answers, offset = [], 0
     while offset < log.end:
         wanted = (1, 0, 1, max_bytes, [ConsumePartition(P0, 0, offset, max_bytes)])
-        request = Consume(*wanted) if read_bytes is None else ConsumePartly(*wanted, read_bytes)
+        request = Consume(*wanted) if read_bytes is None else ConsumePartly(*wanted, read_bytes=read_bytes)
         bench.reads.consume(ASKER, request, bench.ctx)
         part = bench.answer()
         data = bytes(part.stored.read(1 << 20) if isinstance(part, PartlyConsumed) else part.records.data)

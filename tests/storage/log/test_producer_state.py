@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from barnabas.storage.log.producer_state import REPEATS_MS, ProducerStates, Remembered, SequenceCheck
 from barnabas.storage.records.batch import MAX_SEQUENCE, BatchHeader, Record, encode_batch, parse_header
+from barnabas.storage.records.markers import TRANSACTIONAL_IDS, Marker
 
 
 def header(
@@ -19,15 +20,24 @@ def header(
     records = [Record(None, b"", (), 5)] * count
     return parse_header(
         encode_batch(
-            records, base_offset=offset, producer_id=pid, producer_epoch=epoch, base_sequence=sequence, control=control
+            records,
+            base_offset=offset,
+            producer_id=pid,
+            producer_epoch=epoch,
+            base_sequence=sequence,
+            control=control,
+            transactional=pid in TRANSACTIONAL_IDS,
         )
     )
 
 
-def states(*headers: BatchHeader) -> ProducerStates:
-    result = ProducerStates()
+def states(*headers: BatchHeader, after: ProducerStates | None = None) -> ProducerStates:
+    result = after or ProducerStates()
     for each in headers:
-        result.apply(each)
+        if each.is_control:
+            result.end(each, Marker(each.producer_id, each.producer_epoch, True, each.base_offset, 0))
+        else:
+            result.apply(each)
     return result
 
 
@@ -148,6 +158,7 @@ BATCHES = st.lists(st.tuples(st.integers(0, 3), st.integers(0, 2), st.integers(1
 def history(batches: list[tuple[int, int, int, bool]]) -> list[BatchHeader]:
     offset, headers = 0, []
     for pid, epoch, count, control in batches:
+        pid += TRANSACTIONAL_IDS.start if control or pid > 1 else 0
         headers.append(header(offset % 50, count, pid=pid, epoch=epoch, offset=offset, control=control))
         offset += count
     return headers
@@ -158,9 +169,9 @@ def test_a_snapshot_and_the_rest_are_the_whole(batches: list[tuple[int, int, int
     headers = history(batches)
     offset, again = ProducerStates.decode(states(*headers[:cut]).encode(cut))
     assert offset == cut
-    for each in headers[cut:]:
-        again.apply(each)
+    states(*headers[cut:], after=again)
     assert again == states(*headers)
+    assert [*again.open.items()] == [*states(*headers).open.items()]
     assert again.encode(0) == states(*headers).encode(0)
 
 
