@@ -38,6 +38,10 @@ class ControlledTime:
             age_ms = max(age_ms - ms, now - at)
         return age_ms
 
+    def skipped_since(self, at: int) -> int:
+        """Return the sum of the skips from this time on."""
+        return sum(ms for when, ms in self._skips if when >= at)
+
     def suspends(self, timeout_ms: int, now: int) -> bool:
         """Whether a timeout of this length must not end now. After a freeze, each timeout begins again."""
         return self.frozen or now - self._thawed_at < timeout_ms

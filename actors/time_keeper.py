@@ -42,9 +42,9 @@ class TimeKeeperTimer(Timer, frozen=True):
 
 
 class TimeKeeper(Actor):
-    """Keeps `ctx.time` up to date, and tells the node's group coordinator and broker.
+    """Keeps `ctx.time` up to date, and tells the node's coordinators and broker.
 
-    The broker's turn comes when the coordinator's records are committed. Otherwise this commit would wait for the flush
+    The broker's turn comes when the coordinators' records are committed. Otherwise this commit would wait for the flush
     of all segments that the broker closes.
     """
 
@@ -74,6 +74,7 @@ class TimeKeeper(Actor):
                 ctx.emit(TimeoutsFrozen(node=self._node, frozen=change.kind == "freeze", cause="a test asked for it"))
             _apply(change, ctx)
             self._tell("groups", change, ctx)
+            self._tell("transactions", change, ctx)
             self._unconfirmed.append(change)
             self._confirm_by = Millis(ctx.now + SETTLE_MS)
         ctx.set_timer(timer, 2 if self._unconfirmed else LOOK_MS)

@@ -10,8 +10,9 @@ The actor passes each message to the module that handles it:
 - `isr_proposals`: changes of the in-sync replicas
 - `served_partitions`: which partitions clients may use here
 - `writes` and `reads`: producers and consumers
+- `verifications`, `markers` and `hanging_transactions`: transactions
 - `producer_id_pool`: producer ids
-- `coordinator_lookup` and `coordinator_logs`: the group coordinator, which is a separate actor in the same node
+- `coordinator_lookup` and `coordinator_logs`: the coordinators, which are separate actors in the same node
 
 After its start, the broker reads its logs, follows the metadata and registers. It serves no client until it has applied
 the metadata beyond its own registration. From then on, only committed metadata decides which partitions it leads or
@@ -46,6 +47,7 @@ from ..messages.metrics import Measure
 from ..messages.partial_reads import CheckRecords
 from ..messages.produce import GiveProducerId, Produce
 from ..messages.replication import Fetch, Fetched, Synced
+from ..messages.transactions import AbortInPartitions, TransactionAnswer, WriteMarkers
 from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..metadata.image import MetadataImage
@@ -81,6 +83,8 @@ from .reads import Reads, ReadTimer, SearchTimer
 from .replicas import Replicas
 from .role_changes import RoleChanges
 from .served_partitions import ServedPartitions
+from .transactions.hanging_transactions import HangingTransactions
+from .transactions.verifications import VerificationTimer
 from .writes import AckTimer, Writes
 
 
@@ -215,6 +219,7 @@ class Broker(Actor):
         self.producer_ids = ProducerIdPool(config.id, self.controllers)
         self.reads = Reads(served, self.roles.failed)
         self.writes = Writes(served, self._appended, self._advance, self.roles.failed)
+        self.hanging_transactions = HangingTransactions(served, self.writes.markers)
         self.overtaking_guard = self.writes.guard
         self.corrupt_logs = CorruptLogs(
             config.id, self.controllers, self.replica_manager, self.lifecycle, self.metadata, self.writes.purgatory
@@ -342,6 +347,11 @@ class Broker(Actor):
             case AppendRecords():
                 self.cleaner.client_served()
                 self.coordinator_logs.append(sender, message, ctx)
+            case WriteMarkers() | AbortInPartitions():
+                self.writes.write_markers(sender, message, ctx)
+            case TransactionAnswer():
+                self.writes.verifications.answered(message, ctx)
+                self.hanging_transactions.answered(message, ctx)
             case FetchLeadership() | Describe() | AdminQuery():
                 leased = self.lifecycle.holds_lease(ctx.now)
                 self.queries.answer(sender, message, self._serving, leased, self.majority_watch.lost_at, ctx)
@@ -397,6 +407,8 @@ class Broker(Actor):
                 self.reads.on_search_timer(ctx)
             case AckTimer():
                 self.writes.on_timer(ctx)
+            case VerificationTimer():
+                self.writes.verifications.on_timer(timer, ctx)
             case CleanerTimer() if not self.controlled_shutdown.closed:
                 self.cleaner.on_timer(ctx, may_begin=self.retention.trusts_clock(ctx))
             case DeletionTimer():
@@ -610,6 +622,9 @@ class Broker(Actor):
                     self.roles.take(replica.partition, ctx)
             elif replica.leading is not None:
                 self.isr_maintenance.review(replica, replica.leading, self.config.replica_lag_ms, ctx)
+                if replica.log.producers.open:
+                    self.hanging_transactions.review(replica, ctx)
+        self.hanging_transactions.tick(ctx.now)
         self.isr_maintenance.propose(ctx)
         self.producer_expiration.tick(ctx)
         if not self.controlled_shutdown.closed:

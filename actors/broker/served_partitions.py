@@ -8,6 +8,7 @@ from ..errors import ErrorCode
 from ..kernel import Context
 from ..messages.envelope import Partition
 from ..metadata.follower import MetadataFollower
+from ..metadata.image import MetadataImage
 from ..replication.replica import Replica
 from .controlled_shutdown import ControlledShutdown
 from .lifecycle import BrokerLifecycle
@@ -29,6 +30,10 @@ class ServedPartitions:
         self._metadata = metadata
         self._lifecycle = lifecycle
         self._stopping = stopping
+
+    @property
+    def image(self) -> MetadataImage:
+        return self._metadata.image
 
     @property
     def like_kafka(self) -> bool:

@@ -5,22 +5,23 @@ appends the batch, and acknowledges it according to `acks`: 0 never, 1 after the
 passed the records. If the leader is the only replica in sync, 1 waits for the high watermark too.
 
 The producer's state changes only after a successful append (KAFKA-6683). A duplicate is acknowledged with
-the offset of the first copy, and not earlier than the first copy.
+the offset of the first copy, and not earlier than the first copy. The first batch of a transaction waits for its
+coordinator (`verifications`).
 """
 
 from __future__ import annotations
-
-from collections.abc import Callable
 
 from msgspec.structs import replace
 
 from ...storage.disk.interface import Buffer, Disk, DiskFull
 from ...storage.log.producer_state import SequenceCheck, SequenceVerdict
 from ...storage.records.batch import BatchHeader, InvalidBatch, check_incoming
+from ...storage.records.markers import TRANSACTIONAL_IDS
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Millis, Timer
+from ..kernel import Address, Context, Millis, Payload, Timer
 from ..messages.envelope import Partition
 from ..messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
+from ..messages.transactions import AbortInPartitions, WriteMarkers
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import PartitionLeaderRole, Replica
@@ -28,6 +29,8 @@ from .batch_validation import InvalidRecords, validate_batch
 from .produce_purgatory import ProducePurgatory
 from .refused_batches import REMEMBERED_MS, OvertakingGuard
 from .served_partitions import ServedPartitions
+from .transactions.markers import Markers, ReplicaCallback
+from .transactions.verifications import Verifications
 
 RESERVE_BYTES = 64 << 20
 """The space that is kept free for metadata and offsets. If less is free, records of users are refused."""
@@ -43,8 +46,6 @@ FLUSH_TIMEOUT_MS = 30_000  # Kafka ignores the timeout of a request with acks=1,
 EXPIRY_STEP_MS = 100
 
 _NEW = SequenceCheck.NEW  # access to an enum member is slow
-
-ReplicaCallback = Callable[[Replica, Context], None]
 
 
 def room_for_records(disk: Disk) -> int:
@@ -84,6 +85,8 @@ class Writes:
         self._on_failure = failed
         self.purgatory = ProducePurgatory()
         self.guard = OvertakingGuard()
+        self.markers = Markers(served, self.purgatory, appended, advance, failed)
+        self.verifications = Verifications(served, self.markers, self.produce)
         self._expiring = False  # whether the timer for timeouts in the purgatory is running
 
     def produce(self, sender: Address, request: Produce, ctx: Context) -> None:
@@ -108,16 +111,24 @@ class Writes:
             self._on_append(replica, ctx)
         for replica in repeated:
             self._advance_hw(replica, ctx)  # it may already be committed
-        if not self._expiring and len(self.purgatory):
-            self._expiring = True
+        if not self._expiring:
+            self._start_expiry(ctx)
+
+    def write_markers(self, sender: Address, request: WriteMarkers | AbortInPartitions, ctx: Context) -> None:
+        """End a transaction in some partitions."""
+        self.markers.write(sender, request, ctx)
+        if not self._expiring:
+            self._start_expiry(ctx)
+
+    def _start_expiry(self, ctx: Context) -> None:
+        self._expiring = len(self.purgatory) > 0
+        if self._expiring:
             ctx.set_timer(AckTimer(), EXPIRY_STEP_MS)
 
     def on_timer(self, ctx: Context) -> None:
         """Answer `Produce` requests whose acknowledgements have waited too long."""
         self.purgatory.expire(ctx.now)
-        self._expiring = len(self.purgatory) > 0
-        if self._expiring:
-            ctx.set_timer(AckTimer(), EXPIRY_STEP_MS)
+        self._start_expiry(ctx)
 
     def _append(
         self,
@@ -129,7 +140,7 @@ class Writes:
         repeated: list[Replica],
         ctx: Context,
     ) -> ProducedBatch | None:
-        """Append one batch. Return its result, or None if the acknowledgement waits for the high watermark."""
+        """Append one batch. Return its result, or None if it waits for its verification or for the high watermark."""
         partition = batch.partition
         replica = self._served_partitions.find(partition, batch.leader_epoch, ctx)
         if not isinstance(replica, Replica):
@@ -158,6 +169,11 @@ class Writes:
             if len(data) > settings.segment_bytes and self._served_partitions.like_kafka:
                 reason = f"the batch has {len(data)} bytes, more than segment.bytes ({settings.segment_bytes})"
                 return ProducedBatch(partition, ErrorCode.RECORD_LIST_TOO_LARGE, reason=reason)
+            if header.is_transactional or header.producer_id in TRANSACTIONAL_IDS:
+                kept = replace(batch, batch=Payload(data))
+                admitted = self.verifications.admit(sender, request, kept, header, replica, ctx)
+                if admitted is not True:
+                    return admitted or None
             first = self._known(leading, header, request, ctx)
             if first is None:  # a duplicate was valid when it was written, even if its timestamps are too old by now
                 validate_batch(

@@ -13,9 +13,9 @@ from ..kernel import Context, Message
 from ..messages.admin import CreatePartitions, CreateTopic, DeleteTopic, DeleteTopics
 from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from ..messages.envelope import Partition, TopicId
-from ..metadata.broker_configs import DELETE_TOPICS, OFFSETS_REPLICATION
+from ..metadata.broker_configs import DELETE_TOPICS
 from ..metadata.image import MetadataImage
-from ..metadata.internal_topics import GROUP_OFFSETS, INTERNAL_TOPICS, internal_topic
+from ..metadata.internal_topics import INTERNAL_TOPICS, internal_topic
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..metadata.state import TopicState
 from ..metadata.topic_configs import normalized, validate
@@ -132,10 +132,10 @@ def create_internal(
     defaults = image.defaults
     assert defaults is not None, "the active controller fixes the defaults before anything else"
     topic_id = new_topic_id(image, ctx.random)
-    file = image.static_configs if wanted.name == GROUP_OFFSETS else {}
-    partitions = int(file.get("offsets.topic.num.partitions", wanted.partitions))
-    replication = int(file.get(OFFSETS_REPLICATION, defaults.replication))
-    segments = {"segment.bytes": file.get("offsets.topic.segment.bytes", wanted.configs["segment.bytes"])}
+    file = image.static_configs
+    partitions = int(file.get(f"{wanted.prefix}.num.partitions", wanted.partitions))
+    replication = int(file.get(f"{wanted.prefix}.replication.factor", defaults.replication))
+    segments = {"segment.bytes": file.get(f"{wanted.prefix}.segment.bytes", wanted.configs["segment.bytes"])}
     try:
         created = _placed(image, topic_id, range(partitions), replication, Creations(image))
     except AdminRequestRefused as refused:
@@ -145,7 +145,7 @@ def create_internal(
     def reply() -> Message:
         return InternalTopicCreated(message.id, ErrorCode.NONE, topic_id, image.controller)
 
-    return ControllerResult(records, f"a client asked broker {message.broker} for a group coordinator", reply)
+    return ControllerResult(records, f"a client asked broker {message.broker} for a coordinator", reply)
 
 
 def name_problem(name: str) -> str | None:

@@ -18,13 +18,17 @@ def producer_id_at(index: int, partitions: int, offset: int) -> int:
     return TRANSACTIONAL_IDS[offset * partitions + index]
 
 
+def index_of_producer(producer_id: int, partitions: int) -> int:
+    """Return the partition of `__transaction_state` that has given out a producer id."""
+    return (producer_id - TRANSACTIONAL_IDS.start) % partitions
+
+
 def coordinator_of(producer_id: int, image: MetadataImage) -> Address | None:
     """Return the coordinator of a producer id in `TRANSACTIONAL_IDS`; None if it has none now."""
     topic = image.topic(TRANSACTIONS)
     if topic is None:
         return None
-    index = (producer_id - TRANSACTIONAL_IDS.start) % topic.partitions
-    return leader_address(Partition(topic.id, index), "transactions", image)
+    return leader_address(Partition(topic.id, index_of_producer(producer_id, topic.partitions)), "transactions", image)
 
 
 def leader_address(partition: Partition, actor: str, image: MetadataImage) -> Address | None:

@@ -26,7 +26,7 @@ class CoordinatorLoaded(Event, frozen=True):
 
 
 class CoordinatorFailed(Event, frozen=True):
-    """A coordinator cannot read a partition of `__consumer_offsets`. The groups in it have no coordinator."""
+    """A coordinator cannot read a partition of its topic. The groups or transactional ids in it have no coordinator."""
 
     partition: str
     epoch: int

@@ -85,8 +85,8 @@ class EndTransaction(TransactionRequest, frozen=True):
 
 
 class AbortTransaction(TransactionRequest, frozen=True):
-    """An administrator aborts the open transaction, as its timeout would. The answer comes when all markers are
-    written. Without an open transaction the error is INVALID_TXN_STATE.
+    """An administrator aborts the open transaction, as its timeout would. The answer comes when the decision is
+    committed. Without an open transaction the error is INVALID_TXN_STATE.
     """
 
     sent_by = Sender.CLIENT

@@ -257,6 +257,24 @@ _OBEYED = (
         "The segment.bytes with which __consumer_offsets is created.",
         _int("offsets.topic.segment.bytes", 104_857_600, low=14, default=str(16 << 20)),
     ),
+    _obeyed("The longest timeout that a producer may choose.", _int("transaction.max.timeout.ms", 900_000, low=1)),
+    _obeyed(
+        "The number of partitions with which __transaction_state is created.",
+        _int("transaction.state.log.num.partitions", 50, low=1, default="12", high=10_000),
+    ),
+    _obeyed(
+        "The replication factor with which __transaction_state is created; larger values mean the number of "
+        "brokers. The default is default.replication.factor.",
+        _short("transaction.state.log.replication.factor", 3, low=1, default=""),
+    ),
+    _obeyed(
+        "The segment.bytes with which __transaction_state is created.",
+        _int("transaction.state.log.segment.bytes", 104_857_600, low=14, default=str(16 << 20)),
+    ),
+    _obeyed(
+        "How long a transactional id without a transaction is kept.",
+        _int("transactional.id.expiration.ms", 604_800_000, low=1),
+    ),
     _obeyed(
         "How long a broker remembers a producer that writes nothing to a partition, in milliseconds.",
         _int("producer.id.expiration.ms", 86_400_000, low=1, dynamic=True),
@@ -589,20 +607,21 @@ _REFUSED = (
 
 _HARMLESS = (
     *_harmless(
-        "No effect: there are no transactions.",
+        "No effect: a coordinator keeps an exact deadline for each transaction, and holds a request that comes early.",
         _int("add.partitions.to.txn.retry.backoff.max.ms", 100, low=0),
         _int("add.partitions.to.txn.retry.backoff.ms", 20, low=1),
         _int("transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000, low=1),
-        _int("transaction.max.timeout.ms", 900_000, low=1),
-        _flag("transaction.partition.verification.enable", "true", dynamic=True),
         _int("transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000, low=1),
+    ),
+    *_harmless(
+        "No effect: __transaction_state is loaded in small pieces, and has the cluster's min.insync.replicas.",
         _int("transaction.state.log.load.buffer.size", 5_242_880, low=1),
         _int("transaction.state.log.min.isr", 2, low=1),
-        _int("transaction.state.log.num.partitions", 50, low=1),
-        _short("transaction.state.log.replication.factor", 3, low=1),
-        _int("transaction.state.log.segment.bytes", 104_857_600, low=1),
+    ),
+    *_harmless(
+        "No effect: every transaction is verified, and there is no two-phase commit.",
+        _flag("transaction.partition.verification.enable", "true", dynamic=True),
         _flag("transaction.two.phase.commit.enable", "false"),
-        _int("transactional.id.expiration.ms", 604_800_000, low=1),
     ),
     *_harmless(
         "No effect: there are no share groups.",

@@ -25,6 +25,7 @@ class InternalTopic(NamedTuple):
     actor: str
     partitions: int
     configs: dict[str, str]
+    prefix: str  # of the broker configs that replace these settings
 
 
 _CONFIGS = {
@@ -39,8 +40,8 @@ _CONFIGS = {
 _TABLE = {
     topic.name: topic
     for topic in (
-        InternalTopic(GROUP_OFFSETS, "groups", 12, _CONFIGS),
-        InternalTopic(TRANSACTIONS, "transactions", 12, _CONFIGS),
+        InternalTopic(GROUP_OFFSETS, "groups", 12, _CONFIGS, "offsets.topic"),
+        InternalTopic(TRANSACTIONS, "transactions", 12, _CONFIGS, "transaction.state.log"),
     )
 }
 

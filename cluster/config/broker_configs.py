@@ -11,7 +11,7 @@ from msgspec.structs import fields, replace
 
 from ...actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
 from ...actors.metadata.broker_config_table import TABLE, TOPIC_NAMES, Row, Verdict, row_of
-from ...actors.metadata.broker_configs import LIKE_KAFKA, OFFSETS_REPLICATION, topic_defaults
+from ...actors.metadata.broker_configs import LIKE_KAFKA, topic_defaults
 from ...actors.metadata.config_definition import INT_MAX, LONG_MAX, QUOTED
 from .settings import CONNECTIONS, FIRST_USER, BrokerSettings, ClusterConfig, Like
 from .toml_files import ConfigError, expected_value
@@ -206,8 +206,9 @@ def static_configs(config: ClusterConfig) -> dict[str, str]:
     if config.cluster.secure:
         super_users = ";".join(filter(None, (values.get(SUPER_USERS), f"User:{FIRST_USER}")))
         values |= {AUTHORIZER: values.get(AUTHORIZER) or STANDARD_AUTHORIZER, SUPER_USERS: super_users}
-    if values.get(OFFSETS_REPLICATION):
-        values[OFFSETS_REPLICATION] = str(min(int(values[OFFSETS_REPLICATION]), len(config.brokers)))
+    for name in ("offsets.topic.replication.factor", "transaction.state.log.replication.factor"):
+        if values.get(name):
+            values[name] = str(min(int(values[name]), len(config.brokers)))
     return {name: value for name, value in values.items() if not _is_topic_default(name)}
 
 

@@ -14,8 +14,8 @@ from typing import NamedTuple
 from ...actors.access_refusals import AccessRefusals
 from ...actors.broker.broker import Broker, BrokerConfig
 from ...actors.controller.controller import ControllerConfig
+from ...actors.coordinator.coordinator import Coordinator
 from ...actors.event_feed import EventFeed
-from ...actors.groups.group_coordinator import GroupCoordinator
 from ...actors.groups.settings import GroupCoordinatorSettings
 from ...actors.kernel import Actor, Incarnation
 from ...actors.metadata.broker_config_table import TABLE
@@ -38,7 +38,7 @@ from ..directory.moved_addresses import is_copy
 from ..directory.process_status import boot_id
 from ..faults.disk_and_clock import REQUESTS, RULES, allowed, control_directory
 from ..faults.time_control import TimeFile
-from .node_actors import BROKER, GROUPS, broker_actors, controller_actors
+from .node_actors import BROKER, broker_actors, controller_actors
 
 EVENTS = "events"
 TIME = "time"
@@ -79,14 +79,14 @@ def assemble(
     node = formatted.config.node(node_id)
     made = {**actors(formatted, node, boot_id()), EVENTS: EventFeed(earlier)}
     if allowed(formatted):
-        made[TIME] = _time_keeper(formatted, node_id, made.get(GROUPS))
+        made[TIME] = _time_keeper(formatted, node_id, made.values())
     return make(node.address, incarnation, disk, Random(seed), made)
 
 
-def _time_keeper(formatted: FormattedCluster, node_id: int, groups: Actor | None) -> TimeKeeper:
-    settled = groups.settled if isinstance(groups, GroupCoordinator) else lambda: True
-    source = TimeFile(control_directory(formatted), node_id, settled)
-    return TimeKeeper(node_id, source, has_broker=groups is not None)
+def _time_keeper(formatted: FormattedCluster, node_id: int, others: Iterable[Actor]) -> TimeKeeper:
+    coordinators = [actor for actor in others if isinstance(actor, Coordinator)]
+    source = TimeFile(control_directory(formatted), node_id, lambda: all(each.settled() for each in coordinators))
+    return TimeKeeper(node_id, source, has_broker=bool(coordinators))
 
 
 def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str, Actor]:

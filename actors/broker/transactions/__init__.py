@@ -1,0 +1,1 @@
+"""The part of transactions that the leader of a partition does."""
