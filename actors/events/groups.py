@@ -143,3 +143,14 @@ class OffsetsExpired(Event, frozen=True):
 
     def sentence(self) -> str:
         return f"group {self.group} lost {_counted(self.offsets, 'committed offset')}, which had expired"
+
+
+class TransactionalOffsetsDropped(Event, frozen=True):
+    """A group's coordinator dropped the offsets of a transaction, because the end of this transaction was lost."""
+
+    group: str
+    producer_id: int
+    offsets: int
+
+    def sentence(self) -> str:
+        return f"group {self.group} lost {_counted(self.offsets, 'uncommitted offset')} of producer {self.producer_id}"

@@ -27,6 +27,7 @@ from ..messages.offsets import (
     OffsetsDeleted,
     OffsetsFetched,
 )
+from ..messages.transactions import CommitOffsetsInTransaction, EndOffsets, OffsetsEnded
 from .records import Entry
 from .state import Group
 from .topics import Topics
@@ -42,15 +43,19 @@ topics for each of its assignors; this limit is enough for 2,000 topics with the
 REPLIES: dict[type[GroupRequest], type[GroupReply]] = {
     ClassicHeartbeat: ClassicHeartbeatDone,
     CommitOffsets: OffsetsCommitted,
+    CommitOffsetsInTransaction: OffsetsCommitted,
     DeleteGroup: GroupDeleted,
     DeleteOffsets: OffsetsDeleted,
     DescribeGroup: GroupDescribed,
+    EndOffsets: OffsetsEnded,
     FetchOffsets: OffsetsFetched,
     GroupHeartbeat: GroupHeartbeatDone,
     JoinGroup: GroupJoined,
     LeaveGroup: GroupLeft,
     SyncGroup: GroupSynced,
 }
+
+_MAY_BE_UNNAMED = (CommitOffsets, CommitOffsetsInTransaction, EndOffsets, FetchOffsets, DescribeGroup, DeleteGroup)
 
 
 class GroupRequestRefused(Exception):
@@ -96,7 +101,7 @@ def check_name(request: GroupRequest) -> None:
     can have offsets, but no members.
     """
     group = request.group
-    if not group and not isinstance(request, CommitOffsets | FetchOffsets | DescribeGroup | DeleteGroup):
+    if not group and not isinstance(request, _MAY_BE_UNNAMED):
         raise GroupRequestRefused(ErrorCode.INVALID_GROUP_ID, "A group needs a name.")
     if len(group) > MAX_NAME:
         reason = f"The name of a group has at most {MAX_NAME} characters, this one has {len(group)}."

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from functools import partial
+from typing import TYPE_CHECKING
 
 from ..coordinator.deadlines import Deadlines
 from ..coordinator.runtime import DeferredReply
@@ -23,6 +24,8 @@ from ..messages.envelope import TopicId
 from ..messages.group_admin import DeleteGroup, DescribeGroup, GroupListing
 from ..messages.groups import GroupHeartbeat, GroupReply, GroupRequest
 from ..messages.offsets import CommitOffsets, DeleteOffsets, FetchOffsets, OffsetsCommitted
+from ..messages.transactions import CommitOffsetsInTransaction, EndOffsets
+from ..metadata.image import MetadataImage
 from ..time_keeper import TimeChange
 from .admin import delete_group, describe, listing, state_of
 from .classic_checks import check_commit
@@ -38,6 +41,9 @@ from .records import encode_entries
 from .settings import GroupCoordinatorSettings
 from .state import Group, GroupStates
 from .topics import Topics
+
+if TYPE_CHECKING:
+    from .transactional_offsets import TransactionalOffsets
 
 LOOK_AGAIN_MS = 1_000
 """When to check the topics of a group again, if the resulting changes could not be written."""
@@ -67,7 +73,12 @@ class GroupCoordinatorShard(Shard):
     """All groups of one partition. It implements `CoordinatorShard` for the request handlers."""
 
     def __init__(
-        self, term: TermBegan, topics: Topics, settings: GroupCoordinatorSettings, room: Callable[[], bool]
+        self,
+        term: TermBegan,
+        topics: Topics,
+        settings: GroupCoordinatorSettings,
+        room: Callable[[], bool],
+        image: Callable[[], MetadataImage],
     ) -> None:
         self.topics = topics
         self.settings = settings
@@ -77,6 +88,9 @@ class GroupCoordinatorShard(Shard):
         self.classic = ClassicGroupRequests(self, settings)
         self.expiry = OffsetExpiry(self, settings)
         self._protocols = ProtocolSwitch(self, self.classic, self.heartbeats, self._serve)
+        self.transactions: TransactionalOffsets | None = None  # None: no transaction has used these groups
+        self._transactions_end = 0  # the end of the last batch that may have ended a transaction
+        self._image = image
         self._has_room = room  # whether this broker may take another group
         self._order = Order()  # the highest sequence number of each member, to recognize delayed requests
         self._loaded_at = Millis(-1)
@@ -117,13 +131,8 @@ class GroupCoordinatorShard(Shard):
         group = self.groups.get(request.group) or Group(request.group)
         try:
             check_name(request)
-            founds = isinstance(request, GroupHeartbeat | CommitOffsets | JoinGroup) and not group.known
-            if founds and self.classic.live(group.name) is None and not self._has_room():
-                reason = (
-                    f"Group {group.name} cannot be made: its broker has {self.settings.max_groups} groups, "
-                    "and takes no more. Delete groups that nobody uses."
-                )
-                raise GroupRequestRefused(ErrorCode.POLICY_VIOLATION, reason)
+            if isinstance(request, GroupHeartbeat | CommitOffsets | JoinGroup):
+                self.check_room(group)
             known = self._known(request)
             match request:
                 case _ if known is not None:
@@ -136,6 +145,10 @@ class GroupCoordinatorShard(Shard):
                     self._fetch(group, sender, request, ctx)
                 case JoinGroup() | SyncGroup() | ClassicHeartbeat() | LeaveGroup():
                     self._protocols.classic_request(group, sender, request, ctx)
+                case CommitOffsetsInTransaction():
+                    self._transactions(ctx).commit(sender, request, ctx)
+                case EndOffsets():
+                    self._transactions(ctx).end(group, sender, request, ctx)
                 case DeleteOffsets():
                     self._change(request, delete(self._seen(group), sender, request, self.topics), ctx)
                 case DescribeGroup():
@@ -147,6 +160,21 @@ class GroupCoordinatorShard(Shard):
                     raise GroupRequestRefused(ErrorCode.INVALID_REQUEST, f"{type(request).__name__} is not known here.")
         except GroupRequestRefused as refused:
             self.log.reply_when_committed(sender, refusal(request, refused.error, refused.reason), ctx)
+
+    def check_room(self, group: Group) -> None:
+        if not group.known and self.classic.live(group.name) is None and not self._has_room():
+            reason = (
+                f"Group {group.name} cannot be made: its broker has {self.settings.max_groups} groups, "
+                "and takes no more. Delete groups that nobody uses."
+            )
+            raise GroupRequestRefused(ErrorCode.POLICY_VIOLATION, reason)
+
+    def _transactions(self, ctx: Context) -> TransactionalOffsets:
+        if self.transactions is None:
+            from .transactional_offsets import TransactionalOffsets
+
+            self.transactions = TransactionalOffsets(self, self._image, ctx)
+        return self.transactions
 
     def _commit(self, group: Group, sender: Address, request: CommitOffsets, ctx: Context) -> None:
         live = self.classic.live(group.name)
@@ -164,10 +192,14 @@ class GroupCoordinatorShard(Shard):
 
     def _fetch(self, group: Group, sender: Address, request: FetchOffsets, ctx: Context) -> None:
         """Answer at once with the offsets below the high watermark. Only the sender's own unanswered commit comes
-        first, as on a connection to Kafka.
+        first, as on a connection to Kafka. And a stable offset must include every transaction that has ended.
         """
         room = self.log.delayed < MAX_PARKED
-        if room and group.name in self._pending_offsets and self.log.owes(sender, OffsetsCommitted):
+        ending = request.require_stable and self.log.hw < self._transactions_end
+        if ending and not room:
+            reason = f"{MAX_PARKED} answers wait for their commit: try again."
+            ctx.send(sender, refusal(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, reason))
+        elif ending or (room and group.name in self._pending_offsets and self.log.owes(sender, OffsetsCommitted)):
             self.log.reply_when_committed(sender, fetch(group, group.offsets, request), ctx)
         else:
             ctx.send(sender, fetch(group, self._pending_offsets.at_high_watermark(group), request))
@@ -200,7 +232,7 @@ class GroupCoordinatorShard(Shard):
         if live is None:
             return group
         seen = Group(group.name)
-        seen.offsets, seen.classic = group.offsets, live.value(0)
+        seen.offsets, seen.transactional, seen.classic = group.offsets, group.transactional, live.value(0)
         return seen
 
     def _state(self, group: Group) -> str:
@@ -233,7 +265,10 @@ class GroupCoordinatorShard(Shard):
 
         def written(error: ErrorCode, reason: str, ctx: Context) -> None:
             if error is ErrorCode.NONE:
-                self._pending_offsets.appended(self.groups.get(group) or Group(group), decision.entries, self.log.end)
+                before = self.groups.get(group) or Group(group)
+                self._pending_offsets.appended(before, decision.entries, self.log.end)
+                if before.transactional:
+                    self._transactions_end = self.log.end
                 for entry in decision.entries:
                     self.states.apply(entry)
                 if group not in self.groups:
@@ -271,6 +306,8 @@ class GroupCoordinatorShard(Shard):
         """The state is complete: start sessions and expiry."""
         self.restart_sessions(ctx)
         self.expiry.loaded(ctx)
+        if self.states.ended or any(group.transactional for group in self.groups.values()):
+            self._transactions(ctx)
         self._loaded_at = ctx.now
 
     def restart_sessions(self, ctx: Context) -> None:
@@ -306,7 +343,7 @@ class GroupCoordinatorShard(Shard):
         group = self.groups.get(name)
         if group is None:
             return
-        gone = {partition.topic for partition in group.offsets if partition.topic not in self.topics.by_id}
+        gone = {topic for topic in group.offset_topics() if topic not in self.topics.by_id}
         if gone:
             self.write(name, CoordinatorResult(of_topics(group, gone)), ctx, partial(self.recheck_topics_later, name))
             self.when_writable(partial(self._members_moved, name), ctx)
@@ -324,7 +361,7 @@ class GroupCoordinatorShard(Shard):
         for name, group in self.groups.items():
             members = group.consumer.members.values() if group.consumer is not None else ()
             reads = any(member.pattern or not names.isdisjoint(member.topics) for member in members)
-            if reads or (gone and any(partition.topic in gone for partition in group.offsets)):
+            if reads or (gone and not gone.isdisjoint(group.offset_topics())):
                 found.append(name)
         return found
 
@@ -357,7 +394,9 @@ class GroupCoordinatorShard(Shard):
 
     def next_deadline(self) -> Millis | None:
         classic, expiry = self.classic.next_deadline(), self.expiry.next_deadline()
-        found = (self.heartbeats.next_deadline(), classic, expiry, super().next_deadline(), self._topic_checks.next())
+        found = [self.heartbeats.next_deadline(), classic, expiry, super().next_deadline(), self._topic_checks.next()]
+        if self.transactions is not None:
+            found.append(self.transactions.next_deadline())
         return min((at for at in found if at is not None), default=None)
 
     def on_deadline(self, late: bool, ctx: Context) -> None:
@@ -366,6 +405,8 @@ class GroupCoordinatorShard(Shard):
         self.heartbeats.on_deadline(late, ctx)
         self.classic.on_deadline(late, ctx)
         self.expiry.on_deadline(ctx)
+        if self.transactions is not None:
+            self.transactions.on_deadline(ctx)
         for name in self._topic_checks.due(ctx.now):
             self.topics_moved(name, ctx)
         super().on_deadline(late, ctx)
@@ -376,7 +417,11 @@ class GroupCoordinatorShard(Shard):
 
     def drop(self, reason: str, ctx: Context) -> int:
         delayed = super().drop(reason, ctx)
-        waiting = [*self.heartbeats.drop(), *self.classic.drop()]
+        waiting = [
+            *self.heartbeats.drop(),
+            *self.classic.drop(),
+            *(self.transactions.drop() if self.transactions else ()),
+        ]
         for sender, request in waiting:
             ctx.send(sender, refusal(request, ErrorCode.NOT_COORDINATOR, reason))
         return delayed + len(waiting)

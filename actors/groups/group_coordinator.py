@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable
+from functools import partial
 
 from ..coordinator.acl_changes import AclsMoved
 from ..coordinator.coordinator import LEASE_CHECK_MS, Coordinator
@@ -27,6 +28,8 @@ from ..messages.coordinator_logs import TermBegan, TopicsMoved
 from ..messages.envelope import Partition, RouteGone
 from ..messages.group_admin import GroupsListed, ListGroups
 from ..messages.groups import GroupRequest
+from ..messages.transactions import TransactionAnswer
+from ..metadata.image import MetadataImage
 from ..metadata.internal_topics import GROUP_OFFSETS, partition_of
 from ..time_keeper import TimeChange
 from .coordinator_result import refusal
@@ -70,6 +73,12 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
                 shard = self._coordinates(message.group)
                 self._serve(shard, sender, message, ctx)
                 return [shard]
+            case TransactionAnswer():
+                for asker in self.shards.values():
+                    if asker.transactions is not None and asker.transactions.awaits(message):
+                        asker.when_writable(partial(asker.transactions.answered, message), ctx)
+                        return [asker]
+                return []
             case ListGroups():
                 ctx.send(sender, self._list(message, ctx))
             case TopicsMoved():
@@ -147,7 +156,11 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
     # --- Shards ---
 
     def _new_shard(self, term: TermBegan) -> GroupCoordinatorShard:
-        return GroupCoordinatorShard(term, self.topics, self.settings, self._has_room)
+        return GroupCoordinatorShard(term, self.topics, self.settings, self._has_room, self._image)
+
+    def _image(self) -> MetadataImage:
+        assert self.metadata is not None, "the broker shares its metadata before the first leader epoch"
+        return self.metadata.image
 
     def _on_removed(self, shard: GroupCoordinatorShard, cause: str, ctx: Context) -> None:
         partition = shard.log.partition

@@ -1,9 +1,11 @@
 """Deletes the offsets of groups that nobody has used for the retention time, and then the groups.
 
-Only groups without members expire (KAFKA-13636, KAFKA-8069). A jump of the wall clock must not delete anything, so two
-clocks must agree. By the wall clock, the retention time has passed since the last member left and since the last
-commit. By the monotonic clock, this coordinator has seen the group without members for `observed_ms` (or for the
-retention time, if that is shorter). So if a whole cluster was stopped for long, its groups have this time to return.
+Only groups without members and open transactions expire (KAFKA-13636, KAFKA-8069).
+
+A jump of the wall clock must not delete anything, so two clocks must agree. By the wall clock, the retention time has
+passed since the last member left and since the last commit. By the monotonic clock, this coordinator has seen the group
+without members for `observed_ms` (or for the retention time, if that is shorter). So if a whole cluster was stopped for
+long, its groups have this time to return.
 
 A group without members and without offsets has nothing to lose. It is deleted after `forgotten_ms`.
 """
@@ -69,7 +71,7 @@ class OffsetExpiry:
     def _look(self, name: str, ctx: Context) -> None:
         group = self._shard.groups.get(name)
         since = self._empty_since.get(name)
-        if group is None or since is None:
+        if group is None or since is None or group.transactional:
             return
         nothing = not group.offsets and ctx.now - since >= ctx.time.real_ms(self._settings.forgotten_ms, ctx.now)
         if not nothing and ctx.now - since < ctx.time.real_ms(self._observe_ms, ctx.now):

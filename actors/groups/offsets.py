@@ -72,25 +72,36 @@ def commit(
     group: Group, sender: Address, request: CommitOffsets, topics: Topics, wall: Millis, metadata_chars: int
 ) -> CoordinatorResult:
     """Store the committed offsets of a group. The caller has checked that the sender may commit (`check_committer`)."""
-    if len(request.offsets) > MAX_OFFSETS:
-        reason = f"A commit has at most {MAX_OFFSETS} partitions, this one has {len(request.offsets)}."
+    offsets, outcomes = checked_offsets(group, request.offsets, topics, wall, metadata_chars)
+    entries = [Entry(OffsetKey(group.name, *partition), value) for partition, value in offsets]
+    if group.transactional:  # the later commit wins
+        entries += group.transactional_to_forget(dict(offsets).__contains__)
+    return CoordinatorResult(entries, [(sender, OffsetsCommitted(request.id, ErrorCode.NONE, "", outcomes))])
+
+
+def checked_offsets(
+    group: Group, offsets: list[NewOffset], topics: Topics, wall: Millis, metadata_chars: int
+) -> tuple[list[tuple[Partition, OffsetValue]], list[OffsetOutcome]]:
+    """Return the offsets that may be stored, and the outcome of each new offset. Raises `GroupRequestRefused`."""
+    if len(offsets) > MAX_OFFSETS:
+        reason = f"A commit has at most {MAX_OFFSETS} partitions, this one has {len(offsets)}."
         raise GroupRequestRefused(ErrorCode.INVALID_COMMIT_OFFSET_SIZE, reason)
-    entries: list[Entry] = []
+    accepted: list[tuple[Partition, OffsetValue]] = []
     outcomes: list[OffsetOutcome] = []
-    room = MAX_GROUP_OFFSETS - len(group.offsets)
-    for new in request.offsets:
+    coming = group.transactional_partitions().difference(group.offsets) if group.transactional else ()
+    room = MAX_GROUP_OFFSETS - len(group.offsets) - len(coming)
+    for new in offsets:
         partition = Partition(*new.partition)
         outcome = _check_offset(new, partition, topics, metadata_chars)
-        if outcome is None and partition not in group.offsets:
+        if outcome is None and partition not in group.offsets and partition not in coming:
             room -= 1
             if room < 0:
                 reason = f"Group {group.name} has offsets of {MAX_GROUP_OFFSETS} partitions already: delete some."
                 outcome = OffsetOutcome(partition, ErrorCode.INVALID_COMMIT_OFFSET_SIZE, reason)
         outcomes.append(outcome or OffsetOutcome(partition))
         if outcome is None:
-            value = OffsetValue(new.offset, new.leader_epoch, new.metadata, wall)
-            entries.append(Entry(OffsetKey(group.name, *partition), value))
-    return CoordinatorResult(entries, [(sender, OffsetsCommitted(request.id, ErrorCode.NONE, "", outcomes))])
+            accepted.append((partition, OffsetValue(new.offset, new.leader_epoch, new.metadata, wall)))
+    return accepted, outcomes
 
 
 def _check_offset(new: NewOffset, partition: Partition, topics: Topics, metadata_chars: int) -> OffsetOutcome | None:
@@ -159,10 +170,13 @@ def fetch(group: Group, stored: Mapping[Partition, OffsetValue], request: FetchO
     wanted = sorted(stored) if request.partitions is None else request.partitions
     if len(wanted) > MAX_GROUP_OFFSETS:
         raise GroupRequestRefused(ErrorCode.INVALID_REQUEST, f"A request has at most {MAX_GROUP_OFFSETS} partitions.")
+    unstable = group.transactional_partitions() if group.transactional and request.require_stable else ()
     offsets = []
     for partition in map(_partition, wanted):
         value = stored.get(partition)
-        if value is None:
+        if partition in unstable:
+            offsets.append(CommittedOffset(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT))
+        elif value is None:
             offsets.append(CommittedOffset(partition))
         else:
             kept = CommittedOffset(partition, ErrorCode.NONE, value.offset, value.leader_epoch, value.metadata)
@@ -195,12 +209,15 @@ def delete(group: Group, sender: Address, request: DeleteOffsets, topics: Topics
         outcomes.append(OffsetOutcome(partition))
         if partition in group.offsets:
             entries.append(Entry(OffsetKey(group.name, *partition), None))
+    deleted = {outcome.partition for outcome in outcomes if outcome.error is ErrorCode.NONE}
+    entries += group.transactional_to_forget(deleted.__contains__)
     return CoordinatorResult(entries, [(sender, OffsetsDeleted(request.id, ErrorCode.NONE, "", outcomes))])
 
 
 def of_topics(group: Group, gone: set[TopicId]) -> list[Entry]:
     """Return the records that delete the offsets of these topics."""
-    return [Entry(OffsetKey(group.name, *partition), None) for partition in group.offsets if partition.topic in gone]
+    entries = [Entry(OffsetKey(group.name, *partition), None) for partition in group.offsets if partition.topic in gone]
+    return entries + group.transactional_to_forget(lambda partition: partition.topic in gone)
 
 
 # --- Subscriptions ---

@@ -52,7 +52,23 @@ class ClassicKey(msgspec.Struct, frozen=True, array_like=True, tag="classic"):
     group: str
 
 
-Key = OffsetKey | GroupKey | MemberKey | ClassicKey
+class TransactionalKey(msgspec.Struct, frozen=True, array_like=True, tag="in-txn"):
+    """The key of an offset in a producer's open transaction. It needs cluster level 2."""
+
+    group: str
+    producer_id: int
+    topic: TopicId
+    index: int
+
+
+class EndedKey(msgspec.Struct, frozen=True, array_like=True, tag="ended"):
+    """The key of a producer's last transaction that has ended in a group. It needs cluster level 2."""
+
+    group: str
+    producer_id: int
+
+
+Key = OffsetKey | GroupKey | MemberKey | ClassicKey | TransactionalKey | EndedKey
 
 
 # --- Values ---
@@ -65,6 +81,20 @@ class OffsetValue(msgspec.Struct, frozen=True, array_like=True):
     leader_epoch: int
     metadata: str
     stamp: int
+
+
+class TransactionalValue(msgspec.Struct, frozen=True, array_like=True):
+    """An offset in the transaction with this number. `position` is the place of its batch in the coordinator's log."""
+
+    offset: OffsetValue
+    number: int
+    position: int
+
+
+class EndedValue(msgspec.Struct, frozen=True, array_like=True):
+    """The highest number of a transaction that has ended."""
+
+    number: int
 
 
 class GroupValue(msgspec.Struct, frozen=True, array_like=True):
@@ -179,7 +209,7 @@ class ClassicValue(msgspec.Struct, frozen=True, array_like=True):
     stamp: int
 
 
-Value = OffsetValue | GroupValue | Member | ClassicValue
+Value = OffsetValue | GroupValue | Member | ClassicValue | TransactionalValue | EndedValue
 
 
 class Entry(NamedTuple):
@@ -197,6 +227,8 @@ _OFFSETS = msgspec.msgpack.Decoder(OffsetValue)
 _GROUPS = msgspec.msgpack.Decoder(GroupValue)
 _MEMBERS = msgspec.msgpack.Decoder(_StoredMember)
 _CLASSICS = msgspec.msgpack.Decoder(ClassicValue)
+_TRANSACTIONAL = msgspec.msgpack.Decoder(TransactionalValue)
+_ENDED = msgspec.msgpack.Decoder(EndedValue)
 
 
 def encode_entries(entries: Sequence[Entry], wall: int) -> bytes:
@@ -269,6 +301,10 @@ def _decode(record: Record) -> Entry:
             return Entry(key, _GROUPS.decode(data))
         case ClassicKey():
             return Entry(key, _CLASSICS.decode(data))
+        case TransactionalKey():
+            return Entry(key, _TRANSACTIONAL.decode(data))
+        case EndedKey():
+            return Entry(key, _ENDED.decode(data))
         case MemberKey():
             stored = _MEMBERS.decode(data)
             fields = {name: getattr(stored, name) for name in _FIELDS}

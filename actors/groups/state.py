@@ -7,14 +7,16 @@ not part of this state: each coordinator has its own, and starts without them in
 
 from __future__ import annotations
 
-from collections.abc import MutableMapping
+from collections.abc import Callable, MutableMapping
 from typing import TypeVar
 
-from ..messages.envelope import Partition
+from ..messages.envelope import Partition, TopicId
 from .overlay import Overlay
 from .records import (
     ClassicKey,
     ClassicValue,
+    EndedKey,
+    EndedValue,
     Entry,
     GroupKey,
     GroupValue,
@@ -23,6 +25,8 @@ from .records import (
     MemberState,
     OffsetKey,
     OffsetValue,
+    TransactionalKey,
+    TransactionalValue,
     decode_entries,
 )
 
@@ -160,13 +164,14 @@ class Group:
     def __init__(self, name: str) -> None:
         self.name = name
         self.offsets: dict[Partition, OffsetValue] = {}
+        self.transactional: dict[int, dict[Partition, TransactionalValue]] = {}  # in open transactions, by producer id
         self.consumer: ConsumerGroup | None = None  # None: it does not use the heartbeat protocol
         self.classic: ClassicValue | None = None  # None: it does not use the classic protocol
 
     @property
     def known(self) -> bool:
         """Whether the group has any records."""
-        return bool(self.offsets) or self.consumer is not None or self.classic is not None
+        return bool(self.offsets or self.transactional) or self.consumer is not None or self.classic is not None
 
     @property
     def size(self) -> int:
@@ -178,7 +183,24 @@ class Group:
     def entries_to_forget(self) -> list[Entry]:
         """Return the records that delete the group with its offsets."""
         entries = [Entry(OffsetKey(self.name, *partition), None) for partition in sorted(self.offsets)]
-        return entries + self.kind_to_forget()
+        return entries + self.transactional_to_forget(lambda partition: True) + self.kind_to_forget()
+
+    def offset_topics(self) -> set[TopicId]:
+        """Return the topics of its offsets, also of those in open transactions."""
+        return {partition.topic for partition in (*self.offsets, *self.transactional_partitions())}
+
+    def transactional_partitions(self) -> set[Partition]:
+        """Return the partitions whose offset an open transaction may change."""
+        return {partition for offsets in self.transactional.values() for partition in offsets}
+
+    def transactional_to_forget(self, chosen: Callable[[Partition], bool]) -> list[Entry]:
+        """Return the records that delete the offsets of the chosen partitions from all open transactions."""
+        return [
+            Entry(TransactionalKey(self.name, producer_id, *partition), None)
+            for producer_id, offsets in self.transactional.items()
+            for partition in offsets
+            if chosen(partition)
+        ]
 
     def kind_to_forget(self) -> list[Entry]:
         """Return the records that delete all of the group except its offsets."""
@@ -196,6 +218,8 @@ class GroupStates:
 
     def __init__(self) -> None:
         self.groups: dict[str, Group] = {}
+        # By group and producer id: the highest number of a transaction that has ended. It outlives its group.
+        self.ended: dict[tuple[str, int], int] = {}
 
     def load(self, data: memoryview) -> None:
         """Apply whole batches from the log. Raises `UnreadableRecord`."""
@@ -205,6 +229,12 @@ class GroupStates:
     def apply(self, entry: Entry) -> None:
         """Apply one entry. Deleting a key that does not exist is allowed."""
         key, value = entry
+        if type(key) is EndedKey:
+            if isinstance(value, EndedValue):
+                self.ended[key.group, key.producer_id] = value.number
+            else:
+                self.ended.pop((key.group, key.producer_id), None)
+            return
         group = self.groups.get(key.group)
         if group is None:
             if value is None:
@@ -234,6 +264,14 @@ class GroupStates:
                     group.consumer.remove(member)
             case ClassicKey():
                 group.classic = value if isinstance(value, ClassicValue) else None
+            case TransactionalKey(producer_id=producer_id, topic=topic, index=index):
+                offsets = group.transactional.setdefault(producer_id, {})
+                if isinstance(value, TransactionalValue):
+                    offsets[Partition(topic, index)] = value
+                else:
+                    offsets.pop(Partition(topic, index), None)
+                if not offsets:
+                    del group.transactional[producer_id]
         if not group.known:
             del self.groups[key.group]
 

@@ -236,7 +236,7 @@ class CommitOffsetsInTransaction(GroupRequest, frozen=True):
 
 
 class EndOffsets(GroupRequest, frozen=True):
-    """The marker for a group: commits or drops the offsets of this transaction, and of the producer's earlier ones."""
+    """The marker for a group: commits or drops the offsets of this transaction. Those of earlier ones are dropped."""
 
     sent_by = Sender.BROKER
     since_level = 2

@@ -4,7 +4,8 @@ The log has the records of `actors.groups.records`. Each becomes one record of K
 timestamp. Kafka's key begins with the type of the record, and its value with a version.
 
 A record that Kafka's encoding cannot express is left out. The reader sees a gap, as after compaction. This concerns
-offsets of a deleted topic whose name the broker has forgotten, and names of more than 32,767 bytes.
+offsets of a deleted topic whose name the broker has forgotten, and names of more than 32,767 bytes. The records of open
+transactions are left out too: their offsets appear as plain commits when the transaction commits.
 """
 
 from __future__ import annotations
@@ -17,6 +18,8 @@ from ...actors.coordinator.runtime import UnreadableRecord
 from ...actors.groups.records import (
     ClassicKey,
     ClassicValue,
+    EndedKey,
+    EndedValue,
     GroupKey,
     GroupValue,
     Key,
@@ -24,6 +27,8 @@ from ...actors.groups.records import (
     MemberKey,
     OffsetKey,
     OffsetValue,
+    TransactionalKey,
+    TransactionalValue,
     Value,
     decode_entry,
     grouped,
@@ -67,10 +72,10 @@ def _record(stored: Record, header: BatchHeader, names: TopicNames) -> bytes | N
     try:
         entry = decode_entry(stored)
         key = _key(entry.key, names)
+        if key is None:
+            return None
         value = None if entry.value is None else _value(entry.value)
     except (UnreadableRecord, struct.error):
-        return None
-    if key is None:
         return None
     deltas = varint(stored.timestamp - header.base_timestamp) + varint(stored.offset - header.base_offset)
     content = varint(-1) if value is None else varint(len(value)) + value
@@ -99,12 +104,15 @@ def _key(key: Key, names: TopicNames) -> bytes | None:
             w.int16(CONSUMER_GROUP_CURRENT_MEMBER_ASSIGNMENT)
             w.string(key.group)
             w.string(key.member)
+        case TransactionalKey() | EndedKey():
+            return None
         case _:
             assert_never(key)
     return b"".join(w.buffers())
 
 
 def _value(value: Value) -> bytes:
+    assert not isinstance(value, TransactionalValue | EndedValue), "records of transactions are left out"
     plain = isinstance(value, OffsetValue | ClassicValue)
     w = Writer() if plain else CompactWriter()
     w.int16(PLAIN_VERSION if plain else 0)

@@ -34,6 +34,10 @@ COMMIT = Entry(OffsetKey("g", TOPIC, 2), OffsetValue(7, 5, "é", 256))
 CLASSIC_MEMBER = stored.ClassicMember("m", "", "c", "h", 8, 9, [JoinProtocol("r", b"\xaa")], b"\xbb")
 KEPT, REVOKED = frozenset([Partition(TOPIC, 1)]), frozenset([Partition(TOPIC, 2)])
 MEMBER = stored.Member(1, 4, 3, stored.MemberState.UNREVOKED, KEPT, REVOKED, KEPT, ("t",), *[""] * 6, 8, None, b"")
+OF_TRANSACTIONS = {
+    stored.TransactionalKey("g", 1, TOPIC, 2): stored.TransactionalValue(COMMIT.value, 3, 4),
+    stored.EndedKey("g", 1): stored.EndedValue(3),
+}
 EXAMPLES = {
     OffsetKey: (COMMIT, "0001 000167 000174 00000002", "0003 0000000000000007 00000005 0002c3a9 0000000000000100"),
     stored.ClassicKey: (
@@ -59,12 +63,17 @@ def translated(data, max_bytes=1 << 20, *, min_one=True):
     return translate_batches(data, {TOPIC: "t"}.get, max_bytes, min_one=min_one)
 
 
-@pytest.mark.parametrize("kind", get_args(stored.Key))
+@pytest.mark.parametrize("kind", [kind for kind in get_args(stored.Key) if kind not in map(type, OF_TRANSACTIONS)])
 def test_each_kind_of_record_and_its_tombstone_has_kafkas_bytes(kind):
     entry, *expected = EXAMPLES[kind]
     key, value = map(bytes.fromhex, expected)
     found = decode_batch(translated(encode_entries([entry, Entry(entry.key, None)], 99)))
     assert found == [(key, value, (), 99, 0), (key, None, (), 99, 1)]
+
+
+def test_the_offset_of_a_transaction_appears_only_when_it_is_committed():
+    entries = [*OF_TRANSACTIONS.items(), COMMIT, *((key, None) for key in OF_TRANSACTIONS)]
+    assert [record.offset for record in decode_batch(translated(encode_entries(entries, 0)))] == [2]
 
 
 @pytest.mark.parametrize("key", [OffsetKey("g", "forgotten", 0), OffsetKey("é" * 20_000, TOPIC, 0), ["share", "g"]])

@@ -43,7 +43,8 @@ def _producers(view: MetadataView, name: str, index: int) -> PartitionResponse:
             known.epoch,
             known.last_sequence,
             known.last_timestamp,
-            coordinator_epoch=-1,
+            known.coordinator_epoch,
+            known.first_offset,
         )
         for producer_id, known in replica.log.producers.states.items()
     ]
