@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from .asyncio_admin import AsyncAdmin as AsyncAdmin
     from .asyncio_consumer import AsyncConsumer as AsyncConsumer
     from .asyncio_producer import AsyncProducer as AsyncProducer
+    from .asyncio_transaction import AsyncTransaction as AsyncTransaction
     from .consumer import Consumer as Consumer
     from .delivery import FailedRecord as FailedRecord
     from .delivery import RecordMetadata as RecordMetadata
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from .group_admin import GroupLag as GroupLag
     from .producer import Producer as Producer
     from .runtime import Runtime as Runtime
+    from .transaction import Transaction as Transaction
 
 _HOMES = {
     "Access": ".access",
@@ -61,6 +63,7 @@ _HOMES = {
     "AsyncAdmin": ".asyncio_admin",
     "AsyncConsumer": ".asyncio_consumer",
     "AsyncProducer": ".asyncio_producer",
+    "AsyncTransaction": ".asyncio_transaction",
     "BrokerDescription": "..actors.messages.describe_cluster",
     "ConfigEntry": "..actors.messages.admin",
     "ConfigSource": "..actors.messages.admin",
@@ -93,6 +96,7 @@ _HOMES = {
     "TopicId": "..actors.messages.envelope",
     "TopicPartition": ".fetch_buffer",
     "TopicPartitions": "..actors.messages.groups",
+    "Transaction": ".transaction",
     "UserDescription": "..actors.messages.security",
     "acls_for": ".acls",
 }

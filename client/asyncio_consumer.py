@@ -136,6 +136,13 @@ class AsyncConsumer(ConsumerCore, OnLoop):
         """
         return await self._bridge.answer(self._committed(partitions, timeout))
 
+    async def rewind(self, timeout: float = 120.0) -> None:
+        """Go back to the committed offsets of the group, after a transaction that did not commit or may not have.
+
+        It waits until no open transaction can change these offsets. Raises the exceptions of `committed`.
+        """
+        await self._bridge.steps(self._rewind(timeout))
+
     async def close(self, timeout: float = CLOSE_TIMEOUT) -> None:
         """Close the consumer. A second call does nothing.
 

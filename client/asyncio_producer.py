@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from functools import partial
 from types import TracebackType
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from ..actors.clients.record_columns import RecordColumns
 from .arguments import MAX_INT32, Time, as_whole
@@ -19,6 +19,9 @@ from .errors import BufferFull, OperationTimeout
 from .internals.asyncio_bridge import Bridge, OnLoop
 from .internals.producer_core import Headers, ProducerCore, each_pair, key_and_value
 from .internals.signatures import checked
+
+if TYPE_CHECKING:
+    from .asyncio_transaction import AsyncTransaction
 
 RUN = 256  # records that one task may send before other tasks get a turn
 
@@ -109,6 +112,14 @@ class AsyncProducer(ProducerCore, OnLoop):
             full.handed = futures
             raise
         return futures
+
+    def transaction(self, timeout: float = 60.0) -> AsyncTransaction:
+        """Return a transaction for `async with`. Its start and its end each wait up to `timeout` seconds. Raises
+        ValueError if the producer has no transactional id.
+        """
+        from .asyncio_transaction import AsyncTransaction  # a producer without transactions starts sooner
+
+        return AsyncTransaction(self, timeout)
 
     async def flush(self, timeout: float | None = None) -> None:
         """Wait until each record that was sent before has an outcome. Failures are reported by the futures, not by this

@@ -13,6 +13,7 @@ from .arguments import Time, milliseconds
 from .fetch_buffer import ConsumerRecord as ConsumerRecord
 from .fetch_buffer import TopicPartition as TopicPartition
 from .internals.consumer_core import KNOWN_WITHIN, ConsumerCore
+from .internals.core import wait_for_steps
 from .internals.positions import Where, start_at
 from .internals.rebalance_handling import CLOSE_TIMEOUT
 from .internals.signatures import checked
@@ -125,6 +126,13 @@ class Consumer(ConsumerCore):
         Raises UnknownTopic, OperationTimeout, and ValueError if the consumer has no group.
         """
         return self._committed(partitions, timeout).wait()
+
+    def rewind(self, timeout: float = 120.0) -> None:
+        """Go back to the committed offsets of the group, after a transaction that did not commit or may not have.
+
+        It waits until no open transaction can change these offsets. Raises the exceptions of `committed`.
+        """
+        wait_for_steps(self._rewind(timeout))
 
     def close(self, timeout: float = CLOSE_TIMEOUT) -> None:
         """Close the consumer. A second call does nothing.

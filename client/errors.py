@@ -94,6 +94,22 @@ class NotAuthorized(Refused):
     """No ACL allows the operation to this user, or the user or its key was deleted."""
 
 
+class TransactionAborted(BarnabasError):
+    """No record and no offset of the transaction counts. The producer may begin the next one. A consumer whose records
+    were processed in the transaction must `rewind`.
+    """
+
+
+class CommitOutcomeUnknown(UnknownOutcome):
+    """The transaction is committed as a whole or aborted as a whole, and the producer does not know which. The producer
+    may begin the next one. After `rewind`, a consumer continues at the right place in both cases.
+    """
+
+
+class ProducerFenced(Refused):
+    """A newer producer has the same transactional id. This one can only be closed."""
+
+
 class Closed(BarnabasError):
     """The client is closed."""
 
@@ -113,6 +129,7 @@ _BY_WHY: dict[Why, type[BarnabasError]] = {
     Why.CLOSED: Closed,
     Why.OUT_OF_RANGE: OffsetOutOfRange,
     Why.CORRUPT: CorruptRecord,
+    Why.ABORTED: TransactionAborted,
 }
 
 _BY_CODE: dict[ErrorCode, type[BarnabasError]] = {
@@ -134,6 +151,7 @@ _BY_CODE: dict[ErrorCode, type[BarnabasError]] = {
     ErrorCode.UNKNOWN_MEMBER_ID: NotAMember,
     ErrorCode.FENCED_INSTANCE_ID: NotAMember,
     ErrorCode.UNRELEASED_INSTANCE_ID: NotAMember,
+    ErrorCode.PRODUCER_FENCED: ProducerFenced,
     ErrorCode.GROUP_ID_NOT_FOUND: UnknownGroup,
     **dict.fromkeys(NOT_AUTHORIZED, NotAuthorized),
     ErrorCode.NON_EMPTY_GROUP: GroupNotEmpty,

@@ -44,6 +44,8 @@ class PartitionBuffer:
         # batches)
         self.reached = -1
         self.hw = -1
+        self.first = -1  # the first offset that the application has got; -1: none
+        self.taken = -1  # the end of the last chunk that the application has taken since the last seek; -1: none
 
 
 class FetchBuffer:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import partial
 from types import TracebackType
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from ..transport.clock import monotonic
 from .arguments import MAX_INT32, Time, as_whole
@@ -15,6 +15,9 @@ from .delivery import SendFuture as SendFuture
 from .errors import BufferFull, OperationTimeout
 from .internals.producer_core import FEW, Headers, ProducerCore, each_pair
 from .internals.signatures import checked
+
+if TYPE_CHECKING:
+    from .transaction import Transaction
 
 
 @checked(without=("send", "send_many"))
@@ -74,6 +77,14 @@ class Producer(ProducerCore):
                     raise
             futures += handed
             most = self._next_many(rows.sizes)
+
+    def transaction(self, timeout: float = 60.0) -> Transaction:
+        """Return a transaction for `with`. Its start and its end each wait up to `timeout` seconds. Raises ValueError
+        if the producer has no transactional id.
+        """
+        from .transaction import Transaction  # a producer without transactions starts sooner
+
+        return Transaction(self, timeout)
 
     def flush(self, timeout: float | None = None) -> None:
         """Wait until each record that was sent before has an outcome. Failures are reported by the futures, not by this

@@ -23,7 +23,7 @@ from ..messages.coordinators import (
 from ..messages.envelope import Partition
 from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
-from ..metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS, partition_of
+from ..metadata.internal_topics import partition_of, topic_of
 from .lifecycle import BrokerLifecycle
 
 MAX_WAIT_MS = 1_000  # for the creation of the internal topic; then the client asks again
@@ -34,8 +34,6 @@ MAX_KEYS = 100_000
 """The most keys in one request. An admin client names all groups that it wants to describe."""
 
 RETRY_MS = 100
-
-TOPIC_OF = {CoordinatorKind.GROUP: GROUP_OFFSETS, CoordinatorKind.TRANSACTION: TRANSACTIONS}
 
 
 class LookupTimer(Timer, frozen=True):
@@ -75,7 +73,7 @@ class CoordinatorLookup:
 
     def find(self, sender: Address, request: FindCoordinator, ctx: Context) -> None:
         """Answer a `FindCoordinator` request at once, or when the topic for the coordinator's state exists."""
-        topic = TOPIC_OF[request.kind]
+        topic = topic_of(request.kind).name
         if self._metadata.image.topic(topic) is not None or len(self._waiting) >= MAX_WAITING:
             ctx.send(sender, self._answer(request))
             return
@@ -93,7 +91,7 @@ class CoordinatorLookup:
             del self._create_request_ids[topic]
             ctx.cancel_timer(InternalTopicTimer(topic))
         for number, waiting in list(self._waiting.items()):
-            if TOPIC_OF[waiting.request.kind] not in self._create_request_ids:
+            if topic_of(waiting.request.kind).name not in self._create_request_ids:
                 self._release(number, ctx)
 
     def created(self, answer: InternalTopicCreated, ctx: Context) -> None:
@@ -138,9 +136,9 @@ class CoordinatorLookup:
 
     def _place(self, kind: CoordinatorKind, key: str) -> CoordinatorPlace:
         image = self._metadata.image
-        topic = image.topic(TOPIC_OF[kind])
+        topic = image.topic(topic_of(kind).name)
         if topic is None:
-            reason = f"{TOPIC_OF[kind]} has not been created yet: try again."
+            reason = f"{topic_of(kind).name} has not been created yet: try again."
             return CoordinatorPlace(key, ErrorCode.COORDINATOR_NOT_AVAILABLE, reason=reason)
         state = image.partitions[Partition(topic.id, partition_of(key, topic.partitions))]
         leader = image.brokers.get(state.leader)

@@ -111,7 +111,9 @@ class Batch:
         self.size += size
         return size
 
-    def encode(self, producer_id: int, producer_epoch: int, compression: int = NO_COMPRESSION) -> bytes:
+    def encode(
+        self, producer_id: int, producer_epoch: int, compression: int = NO_COMPRESSION, transactional: bool = False
+    ) -> bytes:
         """Return the encoded batch with this producer id and epoch, and the batch's own base sequence.
 
         A batch that compression would make larger is sent uncompressed. So a batch within the size limit never exceeds
@@ -122,7 +124,12 @@ class Batch:
         if plain is not None:
             writer = (producer_id, producer_epoch, sequence)
             self.encoded = encode_plain_batch(
-                plain.body(), len(self), timestamp=self.timestamp, writer=writer, compression=compression
+                plain.body(),
+                len(self),
+                timestamp=self.timestamp,
+                writer=writer,
+                compression=compression,
+                transactional=transactional,
             )
         else:
             self.encoded = encode_batch(
@@ -132,9 +139,10 @@ class Batch:
                 producer_epoch=producer_epoch,
                 base_sequence=sequence,
                 compression=compression,
+                transactional=transactional,
             )
         if compression != NO_COMPRESSION and len(self.encoded) > self.size:
-            return self.encode(producer_id, producer_epoch)
+            return self.encode(producer_id, producer_epoch, NO_COMPRESSION, transactional)
         return self.encoded
 
     def land(self) -> None:

@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from ..errors import ErrorCode
 from ..kernel import Incarnation, Message
 from ..messages.admin import AdminQuery, AdminRequest, CreateTopic
+from ..messages.envelope import Partition
 from ..messages.groups import GroupRequest
+from ..messages.transactions import TransactionRequest
 from .record_columns import RecordColumns
 
 if TYPE_CHECKING:
@@ -34,6 +36,7 @@ class Why(Enum):
     CLOSED = "closed"
     OUT_OF_RANGE = "out of range"
     CORRUPT = "corrupt"
+    ABORTED = "aborted"  # its transaction will never commit
 
 
 class Failure(NamedTuple):
@@ -92,6 +95,21 @@ class Flush(ClientCommand, frozen=True):
     """Send all waiting records at once. `flushed(token)` follows when all records accepted so far have an outcome."""
 
     token: object
+
+
+class BeginTransaction(ClientCommand, frozen=True):
+    """For a producer with a transactional id: the records that follow the answer belong to a new transaction."""
+
+    token: object
+    timeout_ms: int
+
+
+class FinishTransaction(ClientCommand, frozen=True):
+    """Commit the transaction when all its records are acknowledged, or abort it."""
+
+    token: object
+    commit: bool
+    timeout_ms: int
 
 
 class Close(ClientCommand, frozen=True):
@@ -194,6 +212,22 @@ class CommitPositions(ClientCommand, frozen=True):
     timeout_ms: int
 
 
+class Membership(NamedTuple):
+    """A member's place in its group, with the partitions that its application regards as its own."""
+
+    group: str
+    member: str
+    epoch: int
+    instance: str
+    partitions: dict[tuple[str, int], Partition]
+
+
+class ReadMembership(ClientCommand, frozen=True):
+    """For a group member: call `deliver` at once. A transaction commits offsets in the member's name."""
+
+    deliver: Callable[[Membership], None]
+
+
 class LookUpCommitted(ClientCommand, frozen=True):
     """For a group member: return the committed offsets, with `offsets_committed(token, ...)` or `lookup_failed(token,
     ...)`.
@@ -275,13 +309,13 @@ class DescribeCluster(ClientCommand, frozen=True):
 
 
 class AskCoordinator(ClientCommand, frozen=True):
-    """Send a request to the coordinator of a group; the client fills in the id and the leader epoch.
+    """Send a request to the coordinator of a group or transactional id. The client fills in id and leader epoch.
 
     The client may send the request several times, so every such request has the same effect when it is repeated.
     """
 
     token: object
-    request: GroupRequest
+    request: GroupRequest | TransactionRequest
     timeout_ms: int = 30_000
 
 

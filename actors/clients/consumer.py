@@ -25,6 +25,7 @@ from ..kernel import Actor, Address, Context, Message, Millis, Timer, node_of
 from ..messages.consume import EARLIEST, LATEST, Consume, Consumed, ConsumedPartition, ConsumePartition, OffsetsFound
 from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
 from ..messages.leadership import Leadership, LeadershipUpdate
+from .aborted_batches import AbortedBatches
 from .commands import (
     Assign,
     Assignment,
@@ -107,7 +108,7 @@ class ConsumerActor(Actor):
         self.settings = settings or ConsumerSettings()
         self.leadership = LeadershipCache(bootstrap)
         self._callbacks = callbacks
-        self._lookup = OffsetLookup(self.leadership, self.settings.request_timeout_ms)
+        self._lookup = OffsetLookup(self.leadership, self.settings.request_timeout_ms, self.settings.read_committed)
         self._awaited_topics: set[str] = set()  # their `TopicDue` is set
         self._lookups = OffsetQueries(self._lookup, callbacks, self.settings.topic_timeout_ms)
         # The partition that got records last is at the end, for fairness.
@@ -336,7 +337,14 @@ class ConsumerActor(Actor):
             for reader in readers.values():
                 reader.request_id = request_id
             self._in_flight[request_id] = (to, readers)
-            message = Consume(request_id, settings.max_wait_ms, settings.min_bytes, settings.fetch_max_bytes, wanted)
+            message = Consume(
+                request_id,
+                settings.max_wait_ms,
+                settings.min_bytes,
+                settings.fetch_max_bytes,
+                wanted,
+                settings.read_committed,
+            )
             ctx.send(to, message)
             ctx.set_timer(ConsumeDue(request_id), settings.max_wait_ms + settings.request_timeout_ms)
 
@@ -391,7 +399,8 @@ class ConsumerActor(Actor):
                 self._retry_later(reader, ctx)
 
     def _on_partition_fetched(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
-        hw, reader.hw = reader.hw, max(reader.hw, answer.hw)
+        end = answer.last_stable if self.settings.read_committed and answer.last_stable >= 0 else answer.hw
+        hw, reader.hw = reader.hw, max(reader.hw, end)
         assert reader.position is not None, "only a reader with a position fetches"
         if answer.records is None or not len(answer.records):
             reader.attempt = 0
@@ -427,16 +436,18 @@ class ConsumerActor(Actor):
         assert answer.records is not None, "an answer that is checked has records"
         data = memoryview(answer.records.data)
         chunk = Chunk(reader.topic, reader.index, reader.generation, position, reader.hw)
+        aborted = AbortedBatches(answer.aborted) if answer.aborted else None
         end = -1
         for at, header in iter_headers(data):
             if header.base_offset < end:
                 raise InvalidBatch("malformed", f"a batch begins at {header.base_offset}, the one before ends at {end}")
             end = header.next_offset
+            skipped = aborted is not None and aborted.includes(header)
             if end <= position:
                 continue
             if not check_crc(data, header, at):
                 raise InvalidBatch("bad_crc", f"the CRC of the batch at {header.base_offset} is wrong")
-            if header.count and not header.is_control:
+            if header.count and not header.is_control and not skipped:
                 chunk.batches.append(data[at : at + header.size])
                 chunk.size += header.size
             chunk.next = end

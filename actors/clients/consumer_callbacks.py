@@ -32,6 +32,8 @@ class ConsumerSettings(msgspec.Struct, frozen=True):
     fetch_max_bytes: int = 1 << 20
     request_timeout_ms: int = 3_000
     topic_timeout_ms: int = 10_000  # how long a topic may stay unknown
+    # Skip aborted transactions, and end at the last stable offset, which then stands for the high watermark.
+    read_committed: bool = False
 
 
 class Chunk:

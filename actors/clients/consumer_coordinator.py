@@ -30,6 +30,7 @@ from .commands import (
     CommitPositions,
     Failure,
     LookUpCommitted,
+    Membership,
     Release,
     Start,
     Subscribe,
@@ -212,6 +213,11 @@ class ConsumerCoordinator:
         else:
             self._on_commit_result(command.token, None)
 
+    def membership(self) -> Membership:
+        member = self.member
+        partitions = dict(self._reported_partitions)
+        return Membership(self._discovery.group, member.member, member.epoch, member.settings.instance, partitions)
+
     def _on_commit_result(self, token: object, failure: Failure | None) -> None:
         if token is not None:
             self._callbacks.committed(token, failure)
@@ -232,7 +238,7 @@ class ConsumerCoordinator:
                 self._callbacks.lookup_failed(command.token, Failure(Why.UNKNOWN_TOPIC, sentence))
                 return
             asked[Partition(known.id, index)] = (topic, index)
-        query = FetchOffsets(0, self._discovery.group, -1, [*asked])
+        query = FetchOffsets(0, self._discovery.group, -1, [*asked], require_stable=True)
         self._coordinator_requests.ask(
             AskCoordinator(_CommittedOffsetsToken(command.token, asked), query, command.timeout_ms), ctx
         )
@@ -361,7 +367,7 @@ class ConsumerCoordinator:
     # --- Start offsets ---
 
     def _fetch_start_offsets(self, partitions: Sequence[Partition], ctx: Context) -> None:
-        query = FetchOffsets(0, self._discovery.group, -1, list(partitions))
+        query = FetchOffsets(0, self._discovery.group, -1, list(partitions), require_stable=True)
         self._coordinator_requests.ask(AskCoordinator(_StartOffsetsToken(tuple(partitions)), query), ctx)
 
     def answered(self, token: object, answer: Message) -> None:

@@ -1,4 +1,4 @@
-"""Requests of an admin client to the coordinators of groups.
+"""Requests of a client to the coordinators of groups and of transactional ids.
 
 The client sends a request about one group to its coordinator until a coordinator answers, also when the coordinator
 changes meanwhile. Every such request may be repeated: a description changes nothing, and setting an offset twice has
@@ -19,10 +19,12 @@ import msgspec
 
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message, Millis, Timer, address, node_of
-from ..messages.coordinators import CoordinatorsFound
+from ..messages.coordinators import CoordinatorKind, CoordinatorsFound
 from ..messages.envelope import Denied, Partition
 from ..messages.group_admin import DeleteGroup, GroupListing, GroupsListed, ListGroups
-from ..messages.groups import GroupReply
+from ..messages.groups import GroupReply, GroupRequest
+from ..messages.offsets import OffsetsFetched
+from ..messages.transactions import EndTransaction, TransactionAnswer, TransactionRequest, TransactionsListed
 from ..metadata.internal_topics import GROUP_OFFSETS, internal_topic
 from .commands import AskAllCoordinators, AskCoordinator, Failure, Why
 from .coordinator_discovery import CoordinatorDiscovery
@@ -40,6 +42,12 @@ _LATER = {
     ErrorCode.NOT_ENOUGH_REPLICAS,
     ErrorCode.REQUEST_TIMED_OUT,
     ErrorCode.UNSTABLE_OFFSET_COMMIT,
+    ErrorCode.CONCURRENT_TRANSACTIONS,
+}
+_SAME_COORDINATOR = {
+    ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+    ErrorCode.UNSTABLE_OFFSET_COMMIT,
+    ErrorCode.CONCURRENT_TRANSACTIONS,
 }
 
 
@@ -67,7 +75,13 @@ class _PendingRequest:
     def __init__(self, command: AskCoordinator, leadership: LeadershipCache, now: Millis) -> None:
         self.command = command
         self.deadline = Millis(now + command.timeout_ms)
-        self.discovery = CoordinatorDiscovery(command.request.group, leadership)
+        request = command.request
+        if isinstance(request, TransactionRequest):
+            self.discovery = CoordinatorDiscovery(request.transactional_id, leadership, CoordinatorKind.TRANSACTION)
+            self.subject = f"transactional id {request.transactional_id}"
+        else:
+            self.discovery = CoordinatorDiscovery(request.group, leadership)
+            self.subject = f"group {request.group}"
         self.attempt = 0
         self.awaited_node: Address | None = None  # the node that was asked and has not answered
         self.outcome_unknown = False  # a request was sent and never answered: it may have been done
@@ -161,15 +175,16 @@ class CoordinatorRequests:
             ):
                 self._attempt(number, ctx)
 
-    def on_reply(self, reply: GroupReply, ctx: Context) -> None:
-        """Handle the answer of a group coordinator."""
+    def on_reply(self, reply: GroupReply | TransactionAnswer | TransactionsListed, ctx: Context) -> None:
+        """Handle the answer of a coordinator."""
         pending = self._pending.get(reply.id)
         if not isinstance(pending, _PendingRequest):
             return
-        if reply.error in _LATER:
+        error = ErrorCode.UNSTABLE_OFFSET_COMMIT if _is_unstable(reply) else reply.error
+        if error in _LATER:
             pending.awaited_node = None
             pending.outcome_unknown = pending.outcome_unknown or reply.error is ErrorCode.REQUEST_TIMED_OUT
-            if reply.error is not ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+            if error not in _SAME_COORDINATOR:
                 pending.discovery.mark_unknown(ctx)
             self._retry_in(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
@@ -178,8 +193,11 @@ class CoordinatorRequests:
             self._remove_pending(reply.id, ctx)
             self._callbacks.answered(pending.command.token, reply)
         else:
-            sentence = reply.reason or f"group {pending.command.request.group}: {reply.error.name}"
-            self._fail(reply.id, Failure(Why.REFUSED, sentence, reply.error), ctx)
+            sentence = reply.reason or f"{pending.subject}: {reply.error.name}"
+            # An earlier attempt may have ended the transaction before its producer was fenced or its id expired.
+            ended = isinstance(pending.command.request, EndTransaction) and error is not ErrorCode.INVALID_TXN_STATE
+            why = Why.UNKNOWN_OUTCOME if ended and pending.attempt > 1 else Why.REFUSED
+            self._fail(reply.id, Failure(why, sentence, reply.error), ctx)
 
     def on_denied(self, denial: Denied, ctx: Context) -> None:
         """A node refuses a request, because the user of this client was deleted."""
@@ -228,7 +246,9 @@ class CoordinatorRequests:
         pending.attempt += 1
         pending.outcome_unknown = pending.outcome_unknown or pending.awaited_node is not None
         pending.awaited_node = route.to
-        request = msgspec.structs.replace(pending.command.request, id=number, leader_epoch=route.epoch)
+        request = msgspec.structs.replace(pending.command.request, id=number)
+        if isinstance(request, GroupRequest):
+            request = msgspec.structs.replace(request, leader_epoch=route.epoch)
         ctx.send(route.to, request)
         self._retry_in(number, ANSWER_MS, ctx)
 
@@ -269,7 +289,13 @@ class CoordinatorRequests:
             return self._leadership.unreachable()
         if isinstance(pending, _PendingListing):
             return Failure(Why.TIMED_OUT, "not every broker listed its groups in time: try again")
-        group = pending.command.request.group
         return Failure(
-            Why.TIMED_OUT, f"the coordinator of group {group} did not answer in time: are enough brokers up?"
+            Why.TIMED_OUT, f"the coordinator of {pending.subject} did not answer in time: are enough brokers up?"
         )
+
+
+def _is_unstable(reply: Message) -> bool:
+    """Whether an open transaction may still change one of the requested offsets."""
+    return isinstance(reply, OffsetsFetched) and any(
+        each.error is ErrorCode.UNSTABLE_OFFSET_COMMIT for each in reply.offsets
+    )

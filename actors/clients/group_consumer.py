@@ -13,7 +13,7 @@ from ..kernel import Address, Context, Message, Timer, node_of
 from ..messages.coordinators import CoordinatorsFound
 from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
 from ..messages.groups import GroupReply, Plan, PlanTask
-from .commands import Close, CommitPositions, LookUpCommitted, Polled, Release, Start, Subscribe
+from .commands import Close, CommitPositions, LookUpCommitted, Polled, ReadMembership, Release, Start, Subscribe
 from .consumer import ConsumerActor, _Reader
 from .consumer_callbacks import ConsumerCallbacks, ConsumerSettings
 from .consumer_coordinator import ConsumerCoordinator, ConsumerCoordinatorCallbacks, GroupConsumerSettings
@@ -59,6 +59,8 @@ class GroupConsumerActor(ConsumerActor):
                 reading.release(message, ctx)
             case CommitPositions():
                 reading.commit(message, ctx)
+            case ReadMembership(deliver):
+                deliver(reading.membership())
             case LookUpCommitted():
                 reading.look_up(message, ctx)
             case CoordinatorsFound():

@@ -67,7 +67,8 @@ class OffsetLookup:
     when one of them is due, or after a change that may concern any of them.
     """
 
-    def __init__(self, leadership: LeadershipCache, request_timeout_ms: int) -> None:
+    def __init__(self, leadership: LeadershipCache, request_timeout_ms: int, read_committed: bool = False) -> None:
+        self._read_committed = read_committed
         self._leadership = leadership
         self._timeout_ms = request_timeout_ms
         self._queries: dict[object, dict[OffsetLookupRequest, None]] = {}  # by owner
@@ -129,7 +130,7 @@ class OffsetLookup:
         for to, (asked, wire) in requests.items():
             self._next_id += 1
             self._in_flight[self._next_id] = asked
-            ctx.send(to, FindOffsets(self._next_id, wire))
+            ctx.send(to, FindOffsets(self._next_id, wire, self._read_committed))
         for query in late:
             self._drop(query)
         if times:

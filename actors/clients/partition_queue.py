@@ -155,6 +155,11 @@ class PartitionQueue:
         batch.held_back = False
         batch.sent_as_head = batch is self.in_flight[0]
 
+    def begin_transaction(self, identity: ProducerIdAndEpoch) -> None:
+        """Number the next batches from zero. The first need not go alone: a leader takes no other as the first."""
+        assert not self.in_flight, "the batches of the previous transaction have their outcomes"
+        self.identity, self._next_sequence, self._identity_confirmed = identity, 0, True
+
     def reroute(self) -> None:
         """The partition has a new leader: repeat all unacknowledged batches at once."""
         self.not_before = Millis(0)

@@ -99,6 +99,7 @@ class ProducerActor(Actor):
         self.leadership = LeadershipCache(bootstrap)
         self._callbacks = callbacks
         self._idempotent = self.settings.numbered
+        self._transactional = bool(self.settings.transactional_id)
         self._identity: ProducerIdAndEpoch | None = None  # None: not assigned yet
         self._identity_asked = -1  # the id of the open request for a producer id; -1: none
         self._identity_since = 0  # the first of the requests for which one answer is enough
@@ -350,7 +351,8 @@ class ProducerActor(Actor):
                 return
             epochs[partition_queue.partition] = route.epoch
             partition_queue.sent(batch, _NOT_YET)
-            encoded = batch.encoded or batch.encode(*(partition_queue.identity or (-1, -1)), self.settings.compression)
+            writer = partition_queue.identity or (-1, -1)
+            encoded = batch.encoded or batch.encode(*writer, self.settings.compression, self._transactional)
             if len(encoded) > MAX_BATCH:
                 sentence = f"a batch of {len(encoded)} bytes is larger than {MAX_BATCH}"
                 self._report(
@@ -374,7 +376,15 @@ class ProducerActor(Actor):
             assert batch.encoded is not None, "a batch is encoded before it is sent"
             batch.request = batch.requests[-1] = request_id
             wire.append(ProduceBatch(partition, epochs[partition], Payload(batch.encoded)))
-        ctx.send(to, Produce(request_id, settings.acks, settings.request_timeout_ms, wire))
+        request = Produce(
+            request_id,
+            settings.acks,
+            settings.request_timeout_ms,
+            wire,
+            transactional_id=settings.transactional_id,
+            adds_partitions=self._transactional,
+        )
+        ctx.send(to, request)
         if settings.acks == 0:
             for partition, batch in batches.items():
                 self._report(self._partition_queues.by_partition[partition].acknowledged(batch, -1))

@@ -29,6 +29,8 @@ class ProducerSettings(msgspec.Struct, frozen=True):
     topic_timeout_ms: int = 10_000  # how long a topic may stay unknown
     compression: int = NO_COMPRESSION  # its number in the attributes of a batch: see `storage.records`
     max_record_bytes: int = MAX_REQUEST  # before compression; Kafka's max.request.size
+    transactional_id: str = ""
+    transaction_timeout_ms: int = 60_000
 
     @property
     def numbered(self) -> bool:
@@ -38,6 +40,8 @@ class ProducerSettings(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         if self.acks not in (-1, 0, 1):
             raise ValueError(f"acks is -1 (all), 1 or 0, not {self.acks}")
+        if self.transactional_id and not (self.acks == -1 and self.idempotent):
+            raise ValueError("a producer with a transactional id needs acks='all' and idempotent=True")
         if not 1 <= self.batch_bytes <= MAX_REQUEST:
             raise ValueError(f"batch_bytes is 1 to {MAX_REQUEST}, not {self.batch_bytes}")
         if not 1024 <= self.max_record_bytes <= MAX_BATCH:

@@ -18,7 +18,8 @@ from ..messages.group_admin import GroupDescribed, GroupDescription, GroupsListe
 from ..messages.groups import TopicPartitions
 from ..messages.leadership import Leadership
 from ..messages.offsets import OffsetsFetched
-from ..metadata.internal_topics import GROUP_OFFSETS
+from ..messages.transactions import TransactionsListed
+from ..metadata.internal_topics import INTERNAL_TOPICS
 from .rights import Rights
 
 TOPIC, DESCRIBE = ResourceType.TOPIC, Operation.DESCRIBE
@@ -41,6 +42,8 @@ def filtered(answer: Message, rights: Rights) -> Message | None:
             return replace(answer, groups=groups)
         case GroupDescribed(description=GroupDescription() as group):
             return replace(answer, description=_group(group, rights))
+        case TransactionsListed():
+            return _transactions(answer, rights)
         case EventsFetched() if not rights.may_on_cluster(DESCRIBE):
             return None
         case _:
@@ -55,7 +58,7 @@ def _readable(answer: ConsumedPartition, rights: Rights) -> ConsumedPartition:
 
 def _leadership(answer: Leadership, rights: Rights) -> Leadership:
     """Users get no broadcasts: these name all topics, and an open subscription cannot be ended."""
-    topics = [each for each in answer.topics if each.name == GROUP_OFFSETS or rights.may(DESCRIBE, TOPIC, each.name)]
+    topics = [each for each in answer.topics if each.name in INTERNAL_TOPICS or rights.may(DESCRIBE, TOPIC, each.name)]
     ids = {topic.id for topic in topics}
     leaders = [leader for leader in answer.leaders if leader.partition.topic in ids]
     return replace(answer, topics=topics, leaders=leaders, broadcasts=[])
@@ -68,6 +71,21 @@ def _description(answer: Described, rights: Rights) -> Described:
         if rights.may(DESCRIBE, TOPIC, topic.name)
     ]
     return replace(answer, topics=topics)
+
+
+def _transactions(answer: TransactionsListed, rights: Rights) -> TransactionsListed:
+    visible = [
+        replace(
+            each,
+            partitions=[
+                partition for partition in each.partitions if rights.may_on_topic_id(DESCRIBE, partition.topic)
+            ],
+            groups=[group for group in each.groups if rights.may(DESCRIBE, ResourceType.GROUP, group)],
+        )
+        for each in answer.transactions
+        if rights.may(DESCRIBE, ResourceType.TRANSACTIONAL_ID, each.transactional_id)
+    ]
+    return replace(answer, transactions=visible)
 
 
 def _group(group: GroupDescription, rights: Rights) -> GroupDescription:

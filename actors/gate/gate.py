@@ -26,7 +26,7 @@ from .rights import NotAllowed, Rights
 from .rules import RULES, Verdict, within_limits
 from .throttle import count_read, throttled
 
-OPEN_ACTORS = frozenset(("broker", "controller", "groups", "events"))
+OPEN_ACTORS = frozenset(("broker", "controller", "groups", "transactions", "events"))
 """The actors that serve clients. The others, such as `gateway`, act with the rights of the node."""
 
 

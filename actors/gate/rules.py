@@ -14,7 +14,7 @@ from msgspec.structs import astuple, replace
 
 from ..errors import ErrorCode
 from ..kernel import Message
-from ..messages import admin, classic_groups, group_admin, offsets, security
+from ..messages import admin, classic_groups, group_admin, offsets, security, transactions
 from ..messages.acls import Operation, ResourceType
 from ..messages.consume import Consume, Consumed, ConsumedPartition, FindOffsets, FoundOffset, OffsetsFound
 from ..messages.coordinators import CoordinatorKind, CoordinatorPlace, CoordinatorsFound, FindCoordinator
@@ -27,10 +27,10 @@ from ..messages.groups import GroupHeartbeat, GroupHeartbeatDone, GroupReply, Gr
 from ..messages.leadership import FetchLeadership, Leadership
 from ..messages.metrics import Measure
 from ..messages.produce import GiveProducerId, Produce, Produced, ProducedBatch, ProducerIdGiven
-from ..metadata.internal_topics import GROUP_OFFSETS
+from ..metadata.internal_topics import INTERNAL_TOPICS
 from .rights import NotAllowed, Rights
 
-TOPIC, GROUP = ResourceType.TOPIC, ResourceType.GROUP
+TOPIC, GROUP, TRANSACTIONAL_ID = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID
 AGAIN = ErrorCode.OFFSET_NOT_AVAILABLE  # clients repeat the request after a pause, at the same broker
 
 MAX_ENTRIES = 100_000  # in a list of a request: the offsets of the largest group. The gate checks them in one turn
@@ -88,6 +88,15 @@ def _partition_errors(partitions: list[Partition], operation: Operation, rights:
 
 
 def _produce(request: Produce, rights: Rights) -> Verdict:
+    try:
+        if request.transactional_id:
+            rights.need(Operation.WRITE, TRANSACTIONAL_ID, request.transactional_id)
+    except NotAllowed as denial:
+        denied = [
+            ProducedBatch(each.partition, denial.error, reason=denial.reason, refused=True)
+            for each in request.batches[:MAX_REFUSALS]
+        ]
+        return Verdict(answer=Produced(request.id, denied))
     topics = (batch.partition.topic for batch in request.batches)
     refused = _refused(topics, lambda topic: rights.need_on_topic_id(Operation.WRITE, topic))
     allowed = [batch for batch in request.batches if batch.partition.topic not in refused]
@@ -136,7 +145,7 @@ def _fetch_leadership(request: FetchLeadership, rights: Rights) -> Verdict:
         rights.need_user()
     except NotAllowed as refusal:
         return Verdict(answer=Leadership(request.id, refusal.error, denied={"": refusal.reason}))
-    names = [name for name in request.topics or () if name != GROUP_OFFSETS]  # members find their coordinator by it
+    names = [name for name in request.topics or () if name not in INTERNAL_TOPICS]  # they show the coordinators
     refused = _refused(names, lambda name: rights.need(Operation.DESCRIBE, TOPIC, name))
     if not refused:
         return Verdict(request)
@@ -212,7 +221,7 @@ def _configs(request: admin.AlterConfigs | admin.DescribeConfigs, rights: Rights
 
 
 def _find_coordinator(request: FindCoordinator, rights: Rights) -> Verdict:
-    kind = GROUP if request.kind is CoordinatorKind.GROUP else ResourceType.TRANSACTIONAL_ID
+    kind = GROUP if request.kind is CoordinatorKind.GROUP else TRANSACTIONAL_ID
     refused = _refused(request.keys, lambda key: rights.need(Operation.DESCRIBE, kind, key))
     if request.keys and not refused:
         return Verdict(request)
@@ -242,7 +251,7 @@ def _on_group(operation: Operation, answer: type[GroupReply], on_topics: Operati
 
 
 def _partitions_of(request: GroupRequest) -> Iterable[Partition]:
-    if isinstance(request, offsets.CommitOffsets):
+    if isinstance(request, offsets.CommitOffsets | transactions.CommitOffsetsInTransaction):
         return (offset.partition for offset in request.offsets)
     assert isinstance(request, offsets.FetchOffsets | offsets.DeleteOffsets), "no other request names partitions"
     return request.partitions or ()
@@ -257,6 +266,30 @@ def _heartbeat(request: GroupHeartbeat, rights: Rights) -> Verdict:
         answer = GroupHeartbeatDone(request.id, refusal.error, refusal.reason, request.member)
         return Verdict(answer=replace(answer, sequence=request.sequence))
     return Verdict(replace(request, identity=rights.identity))
+
+
+# --- Transactions
+
+
+def _on_transaction(operation: Operation) -> Rule:
+    def rule(request: transactions.TransactionRequest, rights: Rights) -> Verdict:
+        rights.need(operation, TRANSACTIONAL_ID, request.transactional_id)
+        if isinstance(request, transactions.AddToTransaction):
+            for topic_id in dict.fromkeys(partition.topic for partition in request.partitions):
+                rights.need_on_topic_id(Operation.WRITE, topic_id)
+            for group in request.groups:
+                rights.need(Operation.READ, GROUP, group)
+        return Verdict(request)
+
+    return rule
+
+
+_commit_offsets = _on_group(Operation.READ, offsets.OffsetsCommitted, Operation.READ)
+
+
+def _commit_offsets_in_transaction(request: transactions.CommitOffsetsInTransaction, rights: Rights) -> Verdict:
+    rights.need(Operation.WRITE, TRANSACTIONAL_ID, request.transactional_id)
+    return _commit_offsets(request, rights)
 
 
 RULES: dict[type[Message], Rule] = {
@@ -299,10 +332,18 @@ RULES: dict[type[Message], Rule] = {
     classic_groups.SyncGroup: _on_group(Operation.READ, classic_groups.GroupSynced),
     classic_groups.ClassicHeartbeat: _on_group(Operation.READ, classic_groups.ClassicHeartbeatDone),
     classic_groups.LeaveGroup: _on_group(Operation.READ, classic_groups.GroupLeft),
-    offsets.CommitOffsets: _on_group(Operation.READ, offsets.OffsetsCommitted, Operation.READ),
+    offsets.CommitOffsets: _commit_offsets,
     offsets.FetchOffsets: _on_group(Operation.DESCRIBE, offsets.OffsetsFetched, Operation.DESCRIBE),
     offsets.DeleteOffsets: _on_group(Operation.DELETE, offsets.OffsetsDeleted, Operation.READ),
     group_admin.DescribeGroup: _on_group(Operation.DESCRIBE, group_admin.GroupDescribed),
     group_admin.DeleteGroup: _on_group(Operation.DELETE, group_admin.GroupDeleted),
     group_admin.ListGroups: _for_each_user,
+    transactions.InitTransactions: _on_transaction(Operation.WRITE),
+    transactions.AddToTransaction: _on_transaction(Operation.WRITE),
+    transactions.EndTransaction: _on_transaction(Operation.WRITE),
+    transactions.AbortTransaction: _on_transaction(Operation.WRITE),
+    transactions.DescribeTransaction: _on_transaction(Operation.DESCRIBE),
+    transactions.ListTransactions: _for_each_user,
+    transactions.AbortInPartitions: _on_cluster(Operation.ALTER),
+    transactions.CommitOffsetsInTransaction: _commit_offsets_in_transaction,
 }

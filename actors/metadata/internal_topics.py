@@ -12,6 +12,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ..messages.coordinators import CoordinatorKind
+
 GROUP_OFFSETS = "__consumer_offsets"
 TRANSACTIONS = "__transaction_state"
 
@@ -51,6 +53,11 @@ INTERNAL_TOPICS = frozenset(_TABLE)
 def internal_topic(name: str) -> InternalTopic | None:
     """Return the internal topic with this name; None for all other topics."""
     return _TABLE.get(name)
+
+
+def topic_of(kind: CoordinatorKind) -> InternalTopic:
+    """Return the topic that stores the state of this kind of coordinator."""
+    return _TABLE[GROUP_OFFSETS if kind is CoordinatorKind.GROUP else TRANSACTIONS]
 
 
 def partition_of(key: str, partitions: int) -> int:

@@ -81,7 +81,11 @@ class Bridge:
             except StopIteration as end:
                 result: T = end.value
                 return result
-            await self.arrival(request.reply, request.patience)
+            try:
+                await self.arrival(request.reply, request.patience)
+            except BaseException:
+                steps.close()  # its `finally` must not wait for the garbage collector
+                raise
 
     def look(self) -> None:
         """Like `wake`, but immediately. Only for code that runs on the loop."""

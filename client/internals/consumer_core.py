@@ -34,7 +34,7 @@ from ..access import AccessFile, Bootstrap, chosen_access
 from ..errors import CorruptRecord, OperationTimeout, UnknownTopic
 from ..fetch_buffer import ConsumerRecord, FetchBuffer, TopicPartition
 from ..runtime import Runtime, endpoints
-from .core import PendingRequest
+from .core import PendingRequest, Steps
 from .fork_guard import ForkGuard
 from .group_fetch_buffer import GroupFetchBuffer, GroupOptions, RebalanceCallback
 from .positions import Where, start_at
@@ -63,6 +63,8 @@ class ConsumerCore(RebalanceHandling):
     min_bytes           a broker responds as soon as it has so many bytes of records
     request_timeout_ms  how long the consumer waits for a response before it repeats a request
     topic_timeout_ms    how long a topic may be unknown before the consumer reports an error
+    isolation           "committed": skip the records of aborted transactions, and wait at the first open one, which
+                        is then also the end for `lag` and `end_offsets`. "uncommitted": return all records
 
     In a group, `start` applies to partitions without a committed offset. These options are only for groups:
 
@@ -106,6 +108,7 @@ class ConsumerCore(RebalanceHandling):
         rebalance_timeout: float = 60.0,
         access: AccessFile | None = None,
         runtime: Runtime | None = None,
+        isolation: str = "uncommitted",
     ) -> None:
         if group is None and (topics is None) == (assignments is None):
             raise ValueError("give either topics or assignments")
@@ -115,6 +118,8 @@ class ConsumerCore(RebalanceHandling):
             )
         if reset not in [choice.value for choice in OffsetReset]:
             raise ValueError(f"reset is 'earliest', 'latest' or 'error', not {reset!r}")
+        if isolation not in ("committed", "uncommitted"):
+            raise ValueError(f"isolation is 'committed' or 'uncommitted', not {isolation!r}")
         settings = ConsumerSettings(
             reset=OffsetReset(reset),
             prefetch_bytes=prefetch_bytes,
@@ -122,6 +127,7 @@ class ConsumerCore(RebalanceHandling):
             min_bytes=min_bytes,
             request_timeout_ms=request_timeout_ms,
             topic_timeout_ms=topic_timeout_ms,
+            read_committed=isolation == "committed",
         )
         access = chosen_access(bootstrap, access)
         places = endpoints(access.bootstrap)
@@ -255,6 +261,7 @@ class ConsumerCore(RebalanceHandling):
             assert at_hand is not None, "records are taken from the current partition"
             fetch_buffer.current = None
             place = fetch_buffer.partitions[at_hand]
+            place.taken = self._next_position
             place.position = (
                 self._next_position if fetch_buffer.waits(at_hand) else max(self._next_position, place.reached)
             )
@@ -288,7 +295,10 @@ class ConsumerCore(RebalanceHandling):
             if chunk is None:
                 return False
             fetch_buffer.chunks.remove(chunk)
-            current = fetch_buffer.buffer_of(chunk.topic, chunk.partition).generation == chunk.generation
+            place = fetch_buffer.buffer_of(chunk.topic, chunk.partition)
+            current = place.generation == chunk.generation
+            if current and place.first < 0:
+                place.first = chunk.first
             fetch_buffer.current = TopicPartition(chunk.topic, chunk.partition) if current else None
         self._runtime.tell(ChunksConsumed(chunk.size))
         if current:
@@ -383,7 +393,7 @@ class ConsumerCore(RebalanceHandling):
             known = fetch_buffer.partitions[place]
             known.generation = self._generation
             known.position = to.offset if to.offset >= 0 else -1
-            known.reached = -1
+            known.reached = known.taken = -1
             old = [chunk for chunk in fetch_buffer.chunks if (chunk.topic, chunk.partition) == place]
             for chunk in old:
                 fetch_buffer.chunks.remove(chunk)
@@ -391,6 +401,17 @@ class ConsumerCore(RebalanceHandling):
         freed = sum(chunk.size for chunk in old)
         if freed:
             self._runtime.tell(ChunksConsumed(freed))
+
+    def _rewind(self, timeout: float) -> Steps[None]:
+        group, partitions = self._in_group(), self._fetch_buffer.partitions
+        with self._changed:
+            read = [at for at, place in sorted(partitions.items()) if place.first >= 0]
+        committed = (yield from self._committed(read, timeout)) if read else {}
+        for at, offset in committed.items():
+            if at in partitions:
+                group.committed[at] = partitions[at].first if offset is None else offset
+                self._move_position(at, Start(group.committed[at]))
+        group.interrupted = False
 
     def _offsets(
         self, queries: Mapping[tuple[str, int], int], timeout: float

@@ -108,7 +108,11 @@ def wait_for_steps(steps: Steps[T]) -> T:
         except StopIteration as end:
             result: T = end.value
             return result
-        request.reply.wait(request.patience)
+        try:
+            request.reply.wait(request.patience)
+        except BaseException:
+            steps.close()  # its `finally` must not wait for the garbage collector
+            raise
 
 
 def call_back(calls: Iterable[Callable[[], object]]) -> None:

@@ -175,6 +175,7 @@ class GroupOptions:
         self._polled_at = 0.0
         self._commit_at = monotonic() + auto_commit_interval
         self.committed: dict[TopicPartition, int] = {}  # the positions in the latest commit requests
+        self.interrupted = False  # a partition was taken away after records that no commit includes
 
     def polled(self) -> bool:
         """Note that the application polls. Return whether the I/O thread must know about it."""

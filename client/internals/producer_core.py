@@ -7,7 +7,9 @@ lock and a future for each record. `send_many` takes the lock only once for up t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice, repeat
+from threading import Lock
 from typing import cast
 
 from ...actors.clients.commands import Flush, SendFrom
@@ -18,7 +20,7 @@ from ...storage.records.compression import COMPRESSIONS
 from ..access import AccessFile, Bootstrap, chosen_access
 from ..arguments import Time, as_bytes, as_pair, as_text, is_collection, milliseconds, wrong_type
 from ..delivery import DeliveryCallbacks, FailedRecord, OnError, SendFuture
-from ..errors import BufferFull, Closed
+from ..errors import BarnabasError, BufferFull
 from ..runtime import Runtime, endpoints
 from .core import ClientCore, Reply
 from .fork_guard import ForkGuard
@@ -52,6 +54,9 @@ class ProducerCore(ClientCore):
     on_error             called with a `FailedRecord` for each record that was not delivered; the record's future
                          reports the error too. The function must not block. Its exceptions are logged. It is not called
                          for errors that `send` itself raises
+    transactional_id     the producer writes only in transactions, and fences all earlier producers with this id
+    transaction_timeout_ms
+                         the cluster aborts a transaction that is open for longer
     """
 
     def __init__(
@@ -72,6 +77,8 @@ class ProducerCore(ClientCore):
         on_error: Callable[[FailedRecord], object] | None = None,
         access: AccessFile | None = None,
         runtime: Runtime | None = None,
+        transactional_id: str = "",
+        transaction_timeout_ms: int = 60_000,
     ) -> None:
         if acks not in _ACKS:
             raise ValueError(f"acks is 'all', 1 or 0, not {acks!r}")
@@ -90,6 +97,8 @@ class ProducerCore(ClientCore):
             request_timeout_ms=request_timeout_ms,
             topic_timeout_ms=topic_timeout_ms,
             compression=COMPRESSIONS[compression],
+            transactional_id=transactional_id,
+            transaction_timeout_ms=transaction_timeout_ms,
         )
         access = chosen_access(bootstrap, access)
         places = endpoints(access.bootstrap)
@@ -102,7 +111,18 @@ class ProducerCore(ClientCore):
         self._outcomes = outcomes = DeliveryCallbacks(guard, send_buffer, intercepted)
         self._changed = outcomes.changed
         self._wake = SendFrom(outcomes)
-        self._open(guard, access, runtime, outcomes.end, lambda: ProducerActor(places, outcomes, settings))
+        self._transactional_id = transactional_id
+        self._in_transaction = Lock()  # from the start of a transaction to the end of its commit
+        self._transaction: object = None  # the one that takes records
+        make: Callable[[], ProducerActor] = partial(ProducerActor, places, outcomes, settings)
+        if transactional_id:
+            # imported here, so that a producer without transactions starts sooner
+            from ...actors.clients.transactional_producer import TransactionalProducerActor
+            from .transaction_core import TransactionResults, no_transaction
+
+            send_buffer.refuse(no_transaction)
+            make = partial(TransactionalProducerActor, places, outcomes, TransactionResults(), settings)
+        self._open(guard, access, runtime, outcomes.end, make)
 
     def _intercepted_by(self, on_error: OnError) -> OnError:
         """Return `on_error` in a form that the I/O thread may call."""
@@ -168,7 +188,7 @@ class ProducerCore(ClientCore):
                 future.kept = (topic, index, key, value, rows.odd.get(place))
         try:
             put = self._send_buffer.put_all(topic, index, rows, reserved=reserved)
-        except Closed:
+        except BarnabasError:
             if reserved:
                 self._send_buffer.give_back(sum(rows.sizes))
                 with self._changed:

@@ -9,9 +9,20 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple, cast
 
-from ...actors.clients.commands import ChunksConsumed, CommitPositions, LookUpCommitted, Polled, Release
-from ..fetch_buffer import ConsumerRecord, FetchBuffer, TopicPartition
+from ...actors.clients.commands import (
+    ChunksConsumed,
+    CommitPositions,
+    LookUpCommitted,
+    Membership,
+    Polled,
+    ReadMembership,
+    Release,
+)
+from ...actors.errors import ErrorCode
+from ..errors import NotAMember
+from ..fetch_buffer import ConsumerRecord, FetchBuffer, PartitionBuffer, TopicPartition
 from .core import ClientCore, PendingRequest
 from .group_fetch_buffer import GroupFetchBuffer, GroupOptions, Rebalance, RebalanceCallback, RebalanceKind
 
@@ -19,6 +30,13 @@ CLOSE_TIMEOUT = 5.0
 """Seconds that closing a consumer in a group may take for the last commit and for leaving, if the coordinator does not
 answer.
 """
+
+
+class ReadPositions(NamedTuple):
+    """Positions for a transaction. A partition gets a new buffer with each assignment."""
+
+    offsets: dict[TopicPartition, int]
+    buffers: dict[TopicPartition, PartitionBuffer]
 
 
 class RebalanceHandling(ClientCore):
@@ -116,6 +134,7 @@ class RebalanceHandling(ClientCore):
         assert group is not None, "a consumer that rebalances has a group"
         places = set(rebalance.places)
         with fetch_buffer.changed:
+            group.interrupted = group.interrupted or any(map(self._has_uncommitted, places))
             if fetch_buffer.current in places:
                 self._ready.clear()
                 fetch_buffer.current = None
@@ -143,6 +162,43 @@ class RebalanceHandling(ClientCore):
     ) -> PendingRequest[dict[TopicPartition, int | None]]:
         self._in_group()
         return self._ask(lambda reply: LookUpCommitted(reply, list(partitions), int(timeout * 1000)), timeout, _offsets)
+
+    # --- Commits in a transaction ---
+
+    def _has_uncommitted(self, at: TopicPartition) -> bool:
+        """Whether the application has got records of a partition after its last commit. The caller holds the lock."""
+        assert self._group is not None, "a consumer that commits has a group"
+        place = self._fetch_buffer.partitions.get(at)
+        if place is None:
+            return False
+        taken = self._next_offset(at) if self._fetch_buffer.current == at else place.taken
+        return taken > self._group.committed.get(at, place.first)
+
+    def _read_positions(self) -> ReadPositions:
+        if self._in_group().auto_commit:
+            raise ValueError("a consumer whose offsets a transaction commits needs auto_commit=False")
+        offsets = self._positions()
+        return ReadPositions(offsets, {at: self._fetch_buffer.partitions[at] for at in offsets})
+
+    def _membership(self, timeout: float) -> PendingRequest[Membership]:
+        return self._ask(lambda reply: ReadMembership(reply.set), timeout, lambda answer: cast(Membership, answer))
+
+    def _need_unchanged(self, positions: ReadPositions, member: Membership) -> None:
+        """Raise NotAMember unless these positions cover all records that the application has got, and are of partitions
+        that the member has owned all the time. Otherwise another member may process the same records.
+        """
+        fetch_buffer = self._fetch_buffer
+        assert isinstance(fetch_buffer, GroupFetchBuffer), "a consumer with a group has a GroupFetchBuffer"
+        with fetch_buffer.changed:
+            lost = any(rebalance.change is RebalanceKind.LOST for rebalance in fetch_buffer.rebalances)
+            kept = all(fetch_buffer.partitions.get(at) is place for at, place in positions.buffers.items())
+        if lost or not kept or self._in_group().interrupted or not member.partitions.keys() >= positions.offsets.keys():
+            sentence = "the group has taken partitions from the consumer while it processed their records"
+            raise NotAMember(sentence, ErrorCode.STALE_MEMBER_EPOCH)
+
+    def _positions_committed(self, positions: ReadPositions) -> None:
+        if self._group is not None:
+            self._group.committed.update(positions.offsets)
 
     def _in_group(self) -> GroupOptions:
         self._guard.check()

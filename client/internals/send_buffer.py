@@ -14,13 +14,17 @@ increases `freed`. So the I/O thread needs no lock to free memory.
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 from enum import Enum
+from functools import partial
 
 from ...actors.clients.commands import SendRows
 from ...actors.clients.record_columns import Odd, RecordColumns
-from ..errors import Closed
+from ..errors import BarnabasError, Closed
 
 RUN = 4_096  # records that the I/O thread takes in one turn; the last run may exceed this a little
+
+_CLOSED = partial(Closed, "this producer is closed")
 
 
 class PutResult(Enum):
@@ -72,7 +76,7 @@ class SendBuffer:
         self._count = 0  # records since the last `drain`
         self._watched = False  # the I/O thread will look into the buffer without being woken, or has been woken
         self._hurried = False  # the I/O thread was woken a second time, because many records are waiting
-        self._closed = False
+        self._refusal: Callable[[], BarnabasError] | None = None  # makes the exception; None: records are taken
 
     @property
     def pending(self) -> int:
@@ -101,8 +105,8 @@ class SendBuffer:
     ) -> PutResult:
         """Put one record into the buffer, if there is room. Raises Closed."""
         with self._lock:
-            if self._closed:
-                raise Closed("this producer is closed")
+            if self._refusal is not None:
+                raise self._refusal()
             pending = self._used - self.freed
             if pending and pending + size > self.limit:
                 return NO_ROOM
@@ -124,8 +128,8 @@ class SendBuffer:
         was called for them. Raises Closed.
         """
         with self._lock:
-            if self._closed:
-                raise Closed("this producer is closed")
+            if self._refusal is not None:
+                raise self._refusal()
             if not reserved and not self._take_room(sum(rows.sizes)):
                 return NO_ROOM
             run = self._run(topic, index)
@@ -158,8 +162,13 @@ class SendBuffer:
 
     def close(self) -> None:
         """Refuse all records from now on."""
+        self.refuse(_CLOSED)
+
+    def refuse(self, refusal: Callable[[], BarnabasError] | None) -> None:
+        """Refuse records with this exception, or take them again (None), unless the buffer is closed."""
         with self._lock:
-            self._closed = True
+            if self._refusal is not _CLOSED:
+                self._refusal = refusal
 
     # --- The caller holds the lock ---
 

@@ -270,13 +270,19 @@ def encode_batch(
 
 
 def encode_plain_batch(
-    body: bytes, count: int, *, timestamp: int, writer: tuple[int, int, int] = (-1, -1, -1), compression: int = 0
+    body: bytes,
+    count: int,
+    *,
+    timestamp: int,
+    writer: tuple[int, int, int] = (-1, -1, -1),
+    compression: int = 0,
+    transactional: bool = False,
 ) -> bytes:
     """Make a batch of `count` plain records that `PlainEncoder` has encoded. All have the same timestamp.
 
     `writer` is the producer id, the producer epoch and the base sequence.
     """
-    return _sealed(body, count, compression, (timestamp, timestamp), writer)
+    return _sealed(body, count, compression | (_TRANSACTIONAL if transactional else 0), (timestamp, timestamp), writer)
 
 
 def _sealed(
