@@ -18,12 +18,13 @@ from typing import NamedTuple
 from ..storage.checkpoint import RECOVERY_POINTS, read_offsets
 from ..storage.disk.files import FileReader
 from ..storage.disk.full_sync import full_sync
+from ..storage.log.abort_index import ABORTS
 from ..storage.log.segment import FORMAT_1_SNAPSHOT_SUFFIX, SNAPSHOT_SUFFIX
 from ..storage.verify import Finding
 
 ASIDE = ".damaged"
 _SEGMENT = re.compile(r"(?P<base>\d{20})\.log")
-_DERIVED = (".index", ".timeindex", SNAPSHOT_SUFFIX, FORMAT_1_SNAPSHOT_SUFFIX)
+_DERIVED = (".index", ".timeindex", ABORTS, SNAPSHOT_SUFFIX, FORMAT_1_SNAPSHOT_SUFFIX)
 NOT_FLUSHED = "start the cluster: this part was not flushed, so the node cuts it off and copies it again"
 METADATA = "metadata/__cluster_metadata-0"
 

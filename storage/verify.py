@@ -8,8 +8,8 @@ must be equal byte for byte.
 
 A compacted log may have gaps, and each replica compacts its log independently, so compacted replicas need not be equal.
 But a consumer that reads from the beginning must get the same last record of each key from every replica. A key may be
-missing on a replica that has already removed its tombstone. An unfinished replacement of segments is not a finding,
-because the next start finishes it.
+missing on a replica that has already removed its tombstone. Records in a transaction count only if it has committed. An
+unfinished replacement of segments is not a finding, because the next start finishes it.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from crc32c import crc32c
 from .checkpoint import HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS, read_offsets
 from .disk.interface import DiskReader
 from .identity import ForeignDirectory, read_identity
+from .log.abort_index import ABORTS, AbortIndex
 from .log.leader_epochs import LeaderEpochCache
 from .log.producer_state import ProducerStates
 from .log.recovery import COMPACTION, EPOCH_CHECKPOINT, METADATA, NAMED, read_purged, read_start
@@ -32,12 +33,14 @@ from .log.segment import (
     SNAPSHOT_SUFFIX,
     BadBatch,
     index_path,
+    read_marker,
     segments_in,
     timeindex_path,
     walk,
 )
 from .records.batch import BatchHeader, InvalidBatch, parse_header
 from .records.keys import body_of, spans
+from .records.markers import decode_marker, in_transaction
 
 _DIRECTORY = re.compile(r"(?P<topic>[A-Za-z0-9._-]+)-(?P<partition>\d+)/")
 
@@ -110,12 +113,18 @@ class _Last(NamedTuple):
 
 
 def _compare_keys(replicas: Mapping[str, DiskReader], directory: str, begin: int, end: int) -> list[Finding]:
-    last = {name: _last_records(reader, directory, begin, end) for name, reader in replicas.items()}
+    last: dict[str, dict[bytes, _Last]] = {}
+    undecided: set[bytes] = set()  # a replica that knows the outcome may have compacted these keys already
+    for name, reader in replicas.items():
+        last[name], keys = _last_records(reader, directory, begin, end)
+        undecided |= keys
     purged = {name: read_purged(reader, directory) or 0 for name, reader in replicas.items()}
     reference, *others = sorted(last)
     findings = []
     for name in others:
         for key in sorted(last[reference].keys() | last[name].keys()):
+            if key in undecided:
+                continue
             one, other = last[reference].get(key), last[name].get(key)
             if one == other:
                 continue
@@ -130,20 +139,28 @@ def _compare_keys(replicas: Mapping[str, DiskReader], directory: str, begin: int
     return findings
 
 
-def _last_records(reader: DiskReader, directory: str, begin: int, end: int) -> dict[bytes, _Last]:
+def _last_records(reader: DiskReader, directory: str, begin: int, end: int) -> tuple[dict[bytes, _Last], set[bytes]]:
+    """Return the last committed record of each key, and the keys in transactions that are open at `end`."""
     last: dict[bytes, _Last] = {}
+    pending: dict[int, dict[bytes, _Last]] = {}  # by producer id
     for base, data in _batches(reader, directory, begin, end):
         header = parse_header(data)
         try:
+            if header.is_control:
+                ended = pending.pop(header.producer_id, {})
+                if decode_marker(data).commit:
+                    last.update((key, max(one, last.get(key, one))) for key, one in ended.items())
+                continue
             body = body_of(data, header)
             found = spans(body, header.count)
         except InvalidBatch:
             continue  # clients may have written a batch that cannot be decoded
+        records = pending.setdefault(header.producer_id, {}) if in_transaction(header) else last
         for span in found:
             if span.key is not None:
                 content = crc32c(body[span.rest : span.end])
-                last[span.key] = _Last(base + span.delta, content, span.tombstone)
-    return last
+                records[span.key] = _Last(base + span.delta, content, span.tombstone)
+    return last, {key for records in pending.values() for key in records}
 
 
 def _segments(reader: DiskReader, directory: str) -> dict[int, str]:
@@ -202,6 +219,9 @@ class _Verify:
         self.epochs: LeaderEpochCache | None = None
         self.epoch_starts: dict[int, int] = {}  # epoch -> base offset of its first batch
         self.end = 0  # the offset after the last batch that was checked
+        self.open: dict[int, int] = {}  # producer id -> first offset of its open transaction
+        # The offset of each abort marker -> its producer id, and its first offset or None if no batch is left.
+        self.aborts: dict[int, tuple[int, int | None]] = {}
 
     def run(self) -> list[Finding]:
         names = set(self.reader.list(self.directory))
@@ -223,7 +243,9 @@ class _Verify:
             whole = whole and intact
         if whole:
             self._check_epochs(bases[0] if bases else start)
-        self._snapshots(names)
+        snapshot = self._snapshots(names)
+        if whole:
+            self._check_aborts(start, min(snapshot, self.end))
         return self.findings
 
     def _found(self, path: str, position: int | None, sentence: str) -> None:
@@ -265,6 +287,7 @@ class _Verify:
                 compacted=self.compacted,
             ):  # fmt: skip
                 self._epoch(path, position, header)
+                self._transaction(path, position, header)
                 timestamp = max(timestamp, header.max_timestamp)
                 ends[position], newest[header.last_offset] = header.last_offset, timestamp
                 self.end = header.next_offset
@@ -289,6 +312,29 @@ class _Verify:
         if epoch != expected:
             self._found(path, position, f"leader epoch {epoch}, the epoch checkpoint has {expected}")
 
+    def _transaction(self, path: str, position: int, header: BatchHeader) -> None:
+        marker = read_marker(self.reader, path, position, header)
+        if marker is not None:
+            first = self.open.pop(marker.producer_id, None)
+            if not marker.commit:
+                self.aborts[header.base_offset] = (marker.producer_id, first)
+        elif in_transaction(header):
+            self.open.setdefault(header.producer_id, header.base_offset)
+
+    def _check_aborts(self, start: int, end: int) -> None:
+        """Compare the index of aborts with the log, up to the last producer snapshot. A start ignores the rest."""
+        path, index = f"{self.directory}/{ABORTS}", AbortIndex.read(self.reader, self.directory, start)
+        if index.fault:
+            self._found(path, None, index.fault)
+            return
+        listed = {abort.marker_offset: abort for abort in index}
+        for offset in sorted(offset for offset in listed.keys() | self.aborts.keys() if start <= offset < end):
+            abort, (producer_id, first) = listed.get(offset), self.aborts.get(offset, (-1, None))
+            if abort is not None and abort.producer_id != producer_id:
+                self._found(path, None, f"the log has no abort of producer {abort.producer_id} at offset {offset}")
+            elif first is not None and (abort is None or abort.first_offset > max(first, start)):
+                self._found(path, None, f"it lacks the aborted transaction from offset {first} to {offset}")
+
     def _check_epochs(self, start: int) -> None:
         """Check that each epoch begins at its first batch. The last epoch may have no batch.
 
@@ -301,6 +347,8 @@ class _Verify:
             found = self.epoch_starts.get(epoch)
             if found is None and begin == self.end and number == len(self.epochs.entries) - 1:
                 continue
+            if found is None and number == 0 and self.compacted and begin > 0:
+                continue  # its first batch was deleted, and compaction has removed the others
             if found is None:
                 self._found(path, None, f"epoch {epoch} began at {begin}, but the log has no batch of it")
             elif found != begin and not (number == 0 and (begin >= max(found, start) or self.compacted)):
@@ -330,7 +378,9 @@ class _Verify:
                 if newest.get(base + offset) != timestamp and (intact or base + offset < self.end):
                     self._found(path, at, f"the newest timestamp up to offset {base + offset} is not {timestamp}")
 
-    def _snapshots(self, names: set[str]) -> None:
+    def _snapshots(self, names: set[str]) -> int:
+        """Check the producer snapshots. Returns the offset of the last one that can be read, or 0."""
+        offset = 0
         suffixes = (SNAPSHOT_SUFFIX, FORMAT_1_SNAPSHOT_SUFFIX)
         for name in sorted(name for name in names if name[:20].isdecimal() and name[20:] in suffixes):
             path = f"{self.directory}/{name}"
@@ -340,3 +390,4 @@ class _Verify:
                     self._found(path, None, f"this is the snapshot of offset {offset}")
             except ValueError as error:
                 self._found(path, None, str(error))
+        return offset

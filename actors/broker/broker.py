@@ -588,6 +588,8 @@ class Broker(Actor):
         """The log start of a leader has moved: it must be flushed and sent to the followers."""
         self._unsynced[replica.partition] = None
         self.follower_fetches.sessions.hw_moved(replica.partition, ctx)
+        if replica.log.producers.open:  # a reader that waits for a transaction may be below the new start
+            self.reads.committed(replica.partition)
 
     def _advance(self, replica: Replica, ctx: Context) -> None:
         """Compute the high watermark again, and answer the requests that waited for it."""

@@ -5,9 +5,10 @@ of new records since its last cleaning, if this share is at least `min.cleanable
 record has waited longer than `max.compaction.lag.ms` comes first. Every replica cleans its own log, independently of
 the leader.
 
-The cleaner compacts the log only up to the smallest of these offsets: the high watermark (KAFKA-13194), the end of the
-durable part, the start of the active segment, and the start of the first segment with a record younger than
-`min.compaction.lag.ms`. So compaction never touches records that a truncation or a crash may remove.
+The cleaner compacts the log only up to the smallest of these offsets: the high watermark (KAFKA-13194), the last
+stable offset, the end of the durable part, the start of the active segment, and the start of the first segment with a
+record younger than `min.compaction.lag.ms`. So compaction never touches records that a truncation, a crash or an abort
+may remove.
 
 Only a replica in the ISR is compacted. After a start, its high watermark comes from a checkpoint. A disk that ignores
 flushes may keep this checkpoint and lose an earlier truncation. Records that were never committed would then replace
@@ -218,6 +219,7 @@ class Cleaner:
             purge_below=purge_below(replica, self._metadata.image, self._me),
             slice_bytes=self._slice_bytes,
             map_bytes=int(self._metadata.image.broker_config(DEDUPE_BUFFER, self._me)),
+            leading=replica.leading is not None,
         )
         self._replica, self._cleaning = replica, LogCompaction(replica.log, plan)
 
@@ -263,6 +265,8 @@ class Cleaner:
 def cleanable_to(log: Log, hw: int, now_ms: int, min_lag_ms: int) -> int:
     """Return the offset up to which the log may be compacted."""
     limit = min(hw, log.recovery_point, log.segments[-1].base)
+    if log.producers.transactional:
+        limit = min(limit, log.last_stable(hw))
     if min_lag_ms > 0:
         young = (segment.base for segment in log.segments if now_ms - segment.newest_ms(now_ms) < min_lag_ms)
         limit = min(limit, next(young, limit))

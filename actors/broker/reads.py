@@ -185,8 +185,8 @@ class Reads:
         replica = self._served_partitions.find(wanted.partition, wanted.leader_epoch, ctx)
         if not isinstance(replica, Replica):
             return False
-        limit = replica.last_stable if request.read_committed else replica.hw
-        return (replica.log.read_to if given else wanted.offset) < limit
+        end = replica.last_stable if request.read_committed else replica.hw
+        return (replica.log.read_to if given else wanted.offset) < end
 
     def _read(
         self,
@@ -206,7 +206,8 @@ class Reads:
             leader, epoch = self._served_partitions.where(wanted.partition)
             return ConsumedPartition(wanted.partition, replica, leader=leader, leader_epoch=epoch)
         hw = replica.readable_hw
-        limit, stable = replica.hw, -1
+        limit = replica.hw
+        stable = -1
         aborted: tuple[AbortedTransaction, ...] = ()
         if replica.log.producers.transactional:
             stable = replica.last_stable

@@ -14,6 +14,14 @@ a follower that was disconnected for longer than `delete.retention.ms`. Here, th
   come back after a crash (`Log.resetting`), the replica confirms this by repeating the leader's `purged`. From then on
   it delays the removal of tombstones until it has caught up.
 
+The same rules protect transaction markers: a replica with a transaction's records and without its marker would give
+them the outcome of the producer's next transaction. But a marker may stay far below `purged` while its records live,
+and a replica that is still copying a new log has confirmed that offset already. So two more rules apply:
+
+- A leader raises `purged` whenever it removes a marker. A copy that was interrupted meanwhile begins again.
+- A copy that ends below `purged` with an open transaction also begins again when its leader changes or its broker
+  starts (`Replica.follow`), because the new leader may have removed the marker as a follower.
+
 Replicas in the ISR or ELR have every tombstone below the high watermark, so they are never reset.
 """
 

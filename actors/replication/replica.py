@@ -215,6 +215,8 @@ class Replica:
         following = FollowerRole(self.partition, self.log, state.leader_epoch, self._hw, lower)
         # The recovery point is already being lowered, and the truncation is still necessary.
         following.truncating = waiting
+        if waiting is None and self.log.purged > self.log.end and self.log.producers.open:
+            following.reset(0)  # the leader may have removed a marker that this log needs (`broker/tombstones`)
         self.following = following
         return following
 

@@ -1,10 +1,11 @@
 """Checks retention, compaction and deletion by the contents of the records.
 
     P21      Consumers get the records that were committed, also from a compacted log.
-    P24      Replaying a compacted log results in the producer states that the replica has.
+    P24      Replaying a compacted log results in the producer states that the replica has. Its index has each
+             abort whose records exist, and none whose marker is gone.
     P25      The cleaner never compacts above the high watermark (KAFKA-13194). If a record is missing from a compacted
              log, a later record with the same key is committed, or the record was a tombstone whose retention time was
-             over.
+             over, or its transaction was aborted. A marker is missing only if all batches of its transaction are.
     KEYS     A consumer that reads a log from the beginning ends with the last committed record of each key. A deleted
              key never comes back.
     EXPIRY   A leader only deletes records that are too old, that exceed the size limit, or that a client asked to
@@ -17,11 +18,11 @@ The checker stores the records of each batch when it first sees the batch, befor
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_right, insort
 from collections.abc import Iterator
 from contextlib import suppress
 from operator import attrgetter
-from typing import TYPE_CHECKING, Protocol, cast
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
 
 import msgspec
 
@@ -35,10 +36,12 @@ from ...actors.metadata.image import MetadataImage
 from ...storage.compaction.compaction import LogCompaction
 from ...storage.disk.interface import StorageError
 from ...storage.disk.memory import MemoryDisk
+from ...storage.log.abort_index import Abort
 from ...storage.log.log import CorruptLog, Log
 from ...storage.log.producer_state import ProducerStates
 from ...storage.log.recovery import read_start
 from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers
+from ...storage.records.markers import Marker, decode_marker, in_transaction
 from ..oracle import Checker
 from ..state_views import DurableReader, ReplicaView, images_of, leading_of, replicas_of
 from ..world import EPOCH_WALL_MS, Host, World
@@ -52,8 +55,8 @@ FOLLOWED_US = 3_000_000
 
 _BASE_AND_SIZE = attrgetter("base", "size")
 
-WATCHED = ("expiring", "table")
-"""The topics whose records are stored."""
+WATCHED = {"expiring": "expiring", "table": "table", "balances": "transactions"}
+"""The topics whose records are stored, and their workloads."""
 
 
 class CleanerView(Protocol):
@@ -64,13 +67,40 @@ class CleanerView(Protocol):
 
 
 class Contents(msgspec.Struct):
-    """The committed records of one partition."""
+    """The committed records of one partition. Those of a transaction count for their keys from its commit on."""
 
-    batches: dict[tuple[int, int], list[Record]] = {}  # base offset and leader epoch -> records
+    batches: dict[tuple[int, int], bytes] = {}  # by base offset and leader epoch
     records: dict[int, Record] = {}  # committed records by offset
     offsets: dict[bytes, list[int]] = {}  # the offsets of each key, in order
     seen: int = 0  # the number of committed batches that are in `records`
     since: dict[int, int] = {}  # offset -> the time in us when it was first seen as committed
+    open: dict[int, list[Record]] = {}  # the records of transactions without a marker, by producer id
+    undecided: set[int] = set()  # the offsets of these records
+    aborted: set[int] = set()
+    markers: dict[int, list[int]] = {}  # the offset of a marker -> the offsets of its transaction's records
+
+    def add(self, header: BatchHeader, records: list[Record], marker: Marker | None) -> None:
+        """Take the next committed batch."""
+        self.records.update((record.offset, record) for record in records)
+        if marker is not None:
+            records = self.open.pop(marker.producer_id, [])
+            offsets = [record.offset for record in records]
+            self.markers[header.base_offset] = offsets
+            self.undecided.difference_update(offsets)
+            if not marker.commit:
+                self.aborted.update(offsets)
+                return
+        elif in_transaction(header):
+            self.open.setdefault(header.producer_id, []).extend(records)
+            self.undecided.update(record.offset for record in records)
+            return
+        for record in records:
+            if record.key is not None:
+                insort(self.offsets.setdefault(record.key, []), record.offset)
+
+    def counts(self, offset: int) -> bool:
+        """Whether the record at this offset is a value of its key."""
+        return offset not in self.markers and offset not in self.aborted and offset not in self.undecided
 
     def last(self, key: bytes, end: int) -> Record | None:
         """Return the last committed record of a key below `end`."""
@@ -108,6 +138,15 @@ class Batches:
             end = position + 12 + int.from_bytes(data[position + 8 : position + 12])
             yield self.decoded(data[position:end])
             position = end
+
+
+class Replay(NamedTuple):
+    """The result of reading a whole log."""
+
+    records: dict[int, Record]
+    states: ProducerStates
+    aborts: list[Abort]
+    covered: set[int]  # the offsets within its batches, also of records that were removed
 
 
 class LogContentsChecker(Checker):
@@ -163,8 +202,7 @@ class LogContentsChecker(Checker):
             data = log.read(line.base, 1, limit=log.end)
             position, header = next(iter_headers(data))
             if (header.base_offset, header.crc) == (line.base, line.crc):
-                batch = self._batches.decoded(bytes(data[position : position + header.size]))[1]
-                contents.batches[line.base, line.epoch] = batch
+                contents.batches[line.base, line.epoch] = bytes(data[position : position + header.size])
         committed = self.copies.history(copy.partition).order
         while contents.seen < len(committed):
             line = committed[contents.seen]
@@ -172,11 +210,9 @@ class LogContentsChecker(Checker):
             if known is None:
                 break
             contents.seen += 1
-            for record in known:
-                contents.records[record.offset] = record
-                if record.key is not None:
-                    contents.offsets.setdefault(record.key, []).append(record.offset)
-                contents.since[record.offset] = world.now
+            header, records = self._batches.decoded(known)
+            contents.add(header, records, decode_marker(known) if header.is_control else None)
+            contents.since.update((record.offset, world.now) for record in records)
 
     # --- Compaction ---
 
@@ -209,7 +245,7 @@ class LogContentsChecker(Checker):
         if contents.seen == 0 or not self.copies.seen(partition):
             return
         try:
-            present, states = self._read(log)
+            present, states, aborts, covered = self._read(log)
         except CorruptLog as damage:
             self.violated("P25", f"{host.name} cannot read {log.directory}: {damage}")
         self.premise("P25 log")
@@ -222,22 +258,36 @@ class LogContentsChecker(Checker):
                 if found != record:
                     self.violated("P25", f"{_at(host, log)} has {found} where {record} was committed")
                 continue
-            self._missing(world, host, log, contents, record)
+            if offset in contents.markers and not covered.isdisjoint((offset, *contents.markers[offset])):
+                self.violated(
+                    "P25", f"{_at(host, log)} lacks the marker at {offset}, but has a batch of its transaction"
+                )
+            self._missing(world, host, partition, log, record)
+        listed = {abort.marker_offset for abort in log.aborts.overlapping(log.start, log.end)}
+        if not {abort.marker_offset for abort in aborts} <= listed <= present.keys():
+            self.violated("P24", f"{_at(host, log)} lists the aborts at {sorted(listed)}, its log says {aborts}")
         self._ends(host, log, contents, present, min(end, known))
         if log.start == 0:
             self.premise("P24")
             if states != log.producers:
                 self.violated("P24", f"{_at(host, log)} has {log.producers.states}, its log says {states.states}")
 
-    def _missing(self, world: World, host: Host, log: Log, contents: Contents, record: Record) -> None:
-        if contents.next(record) is not None:
+    def _missing(self, world: World, host: Host, partition: Partition, log: Log, record: Record) -> None:
+        contents = self.of(partition)
+        if record.offset in contents.undecided:
+            if contents.seen == len(self.copies.history(partition).order):
+                self.violated("P25", f"{_at(host, log)} lacks {record}, whose transaction is open")
             return
-        if record.value is not None:
+        marker = record.offset in contents.markers
+        if record.offset in contents.aborted or (not marker and contents.next(record) is not None):
+            return
+        if record.value is not None and not marker:
             self.violated("P25", f"{_at(host, log)} lacks {record}, the last that was committed of its key")
-        self.premise("P25 tombstone")
+        self.premise("P25 marker" if marker else "P25 tombstone")
         if record.offset >= log.purged:
-            self.violated("P25", f"{_at(host, log)} lacks the tombstone {record}, but says {log.purged}")
-        retention = self.run.workloads["table"].settings["delete_retention_ms"] if "table" in self.run.workloads else 0
+            self.violated("P25", f"{_at(host, log)} lacks the tombstone or marker {record}, but says {log.purged}")
+        workload = self.run.workloads.get(WATCHED[getattr(replicas_of(host)[partition], "topic", "")])
+        retention = 0 if workload is None else workload.settings["delete_retention_ms"]
         assert isinstance(retention, int)
         if "wall_jump" not in self.run.swarm.weights and world.now - contents.since[record.offset] < retention * 990:
             self.violated("P25", f"{_at(host, log)} removed {record} before its {retention} ms were over")
@@ -246,7 +296,7 @@ class LogContentsChecker(Checker):
         """KEYS: Check that a consumer of this log ends with the right record of each key."""
         last: dict[bytes, Record] = {}
         for offset, record in sorted(present.items()):
-            if offset < end and record.key is not None:
+            if offset < end and record.key is not None and contents.counts(offset):
                 last[record.key] = record
         for key in contents.offsets:
             expected, found = contents.last(key, end), last.get(key)
@@ -256,20 +306,21 @@ class LogContentsChecker(Checker):
             if found != expected and not (found is None and expected.value is None):
                 self.violated("KEYS", f"{_at(host, log)} ends with {found} below {end}, the last one was {expected}")
 
-    def _read(self, log: Log) -> tuple[dict[int, Record], ProducerStates]:
+    def _read(self, log: Log) -> Replay:
         """Read all records of a log, and compute the producer states."""
-        found: dict[int, Record] = {}
-        states = ProducerStates()
+        found = Replay({}, ProducerStates(), [], set())
         offset = log.start
         while offset < log.end:
             data = bytes(log.read(offset, 1 << 20, limit=log.end))
             assert data, f"{log.directory} gives nothing at {offset}, and ends at {log.end}"
+            position = 0
             for header, records in self._batches.whole(data):
-                states.apply(header)
-                for record in records:
-                    found[record.offset] = record
-                offset = header.next_offset
-        return found, states
+                marker = decode_marker(data[position : position + header.size]) if header.is_control else None
+                found.aborts.extend(found.states.replay([(header, marker)]))
+                found.records.update((record.offset, record) for record in records)
+                found.covered.update(range(header.base_offset, header.next_offset))
+                position, offset = position + header.size, header.next_offset
+        return found
 
     # --- Responses to clients ---
 
@@ -375,7 +426,7 @@ class LogContentsChecker(Checker):
                 # A damaged disk may have bits that nobody has read yet. But a log that can be read must be right.
                 lossy = copy.host in self.oracle.lossy
                 with suppress(*(CorruptLog, StorageError) if lossy else ()):
-                    self._ends(world.hosts[copy.host], log, contents, self._read(log)[0], min(log.end, known))
+                    self._ends(world.hosts[copy.host], log, contents, self._read(log).records, min(log.end, known))
                 if not lossy:
                     starts[copy.host] = log.start
             if world.now - self._moved.get(partition, -FOLLOWED_US) < FOLLOWED_US:

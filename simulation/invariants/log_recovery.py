@@ -4,8 +4,11 @@ memory, and a second recovery has the same result as the first.
 
 from __future__ import annotations
 
+from typing import cast
+
 from ...actors.broker.log_directories import key_of
 from ...storage.checkpoint import LOG_STARTS, RECOVERY_POINTS, read_offsets
+from ...storage.log.log import Log
 from ...storage.log.recovery import RecoverLog
 from ..oracle import Checker
 from ..state_views import replicas_of
@@ -27,12 +30,17 @@ class LogRecoveryChecker(Checker):
                     continue
                 points = read_offsets(host.disk, RECOVERY_POINTS).offsets or {}
                 starts = read_offsets(host.disk, LOG_STARTS).offsets or {}
-                settings = getattr(replica.log, "settings")  # noqa: B009
-                job = RecoverLog(directory, points.get(key, 0), log_start=starts.get(key, 0), settings=settings)
+                log = cast("Log", replica.log)
+                job = RecoverLog(directory, points.get(key, 0), log_start=starts.get(key, 0), settings=log.settings)
                 first, second = job.run(host.disk), job.run(host.disk)
                 self.premise("REOPENED")
                 where = f"{name} ({partition.topic[:6]}-{partition.index})"
                 if first.corrupt is not None or first.end != replica.log.end:
                     self.violated("REOPENED", f"{where} ends at {replica.log.end}, its disk says {first}")
+                if first.producers.open.keys() != log.producers.open.keys():
+                    self.violated("REOPENED", f"{where} has {log.producers.open} open, its disk {first.producers.open}")
+                stored, known = ({*aborts.overlapping(log.start, log.end)} for aborts in (first.aborts, log.aborts))
+                if not log.compacted and {one.marker_offset for one in stored} != {one.marker_offset for one in known}:
+                    self.violated("REOPENED", f"{where} differs from its disk in the aborts {sorted(stored ^ known)}")
                 if first.end != second.end or first.epochs != second.epochs:
                     self.violated("REOPENED", f"{where} is recovered as {first}, and then as {second}")

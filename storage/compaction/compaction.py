@@ -13,9 +13,10 @@ these stages:
     swapping   replace the group by the new segment (`segment_swap`), then clean the next group
 
 The cleaner only touches sealed segments below `limit`. Their records are committed on all replicas and durable on this
-one, so a truncation never reaches them (KAFKA-13194, invariant P25 of the simulator). Groups are replaced in order, so
-a tombstone gets its delete horizon only after the removal of all older values is durable. If the log loses one of the
-segments during a cleaning, the cleaning fails. Only its work is lost.
+one, so a truncation never reaches them (KAFKA-13194, invariant P25 of the simulator). The markers of their
+transactions are committed too. Groups are replaced in order, so a tombstone gets its delete horizon only after the
+removal of all older values is durable. If the log loses one of the segments during a cleaning, the cleaning fails. Only
+its work is lost.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from ..disk.interface import DiskFull
 from ..limits import DEFAULT_MAP_BYTES
 from ..log.log import Log
 from ..log.segment import MAX_RELATIVE, Segment, cleaned_path
-from .jobs import Cleaned, CleanSegment, MapKeys, Mapped, Replayed, ReplayProducers, Rules, Slice
+from .jobs import AbortedBatches, Cleaned, CleanSegment, MapKeys, Mapped, Replayed, ReplayProducers, Rules, Slice
 from .offset_map import OffsetMap
 
 CleaningJob = ReplayProducers | MapKeys | CleanSegment
@@ -47,6 +48,7 @@ class CompactionPlan(msgspec.Struct, frozen=True):
     purge_below: int  # tombstones at this offset and above are kept, at any age
     slice_bytes: int = 256 << 10
     map_bytes: int = DEFAULT_MAP_BYTES
+    leading: bool = False  # a leader removes transaction markers only if it can raise `purged` (`broker/tombstones`)
 
 
 class CompactionStage(Enum):
@@ -72,6 +74,11 @@ class LogCompaction:
         self.records_before = self.records_after = self.bytes_before = self.bytes_after = 0
         self._segments = [segment for segment in log.segments[:-1] if segment.end <= plan.limit]
         self._producers = Replayed()  # at the end of the segments to clean
+        self._aborted = AbortedBatches(log.aborts.overlapping(0, plan.limit))
+        self._markers_below = 0 if plan.leading and plan.purge_below <= log.purged else plan.purge_below
+        self._raised_purged = min(log.purged + 1, plan.purge_below)  # the least `purged` after the removal of a marker
+        self._open: frozenset[int] = frozenset()  # see `CleanSegment`
+        self._markers: set[int] = set()  # the offsets of the markers that were removed from the current group
         self._mapped_to = plan.dirty
         self._to_map = deque(segment for segment in self._segments if segment.end > plan.dirty)
         dirty = self._to_map[-1].end - max(plan.dirty, self._to_map[0].base) if self._to_map else 0
@@ -85,8 +92,8 @@ class LogCompaction:
         self._changed = False
         self._unchanged_to = 0  # the position in the group's first segment up to which nothing changes
         self._epoch = -1
-        self._purged = 0  # the offset after the last removed tombstone, or 0
-        self._before_group = (-1, 0, 0)  # the leader epoch and the record counts at the start of the group
+        self._purged = 0  # the offset after the last removed tombstone or marker, or 0
+        self._before_group = (self._epoch, self._open, 0, 0)  # at the start of the group; the numbers count records
         self._running_job: CleaningJob | None = None
         if not self._to_map:
             self._fail("there is nothing to clean")
@@ -105,16 +112,18 @@ class LogCompaction:
         if self._running_job is None and self.stage is CompactionStage.REPLAYING:
             segments = tuple((one.path, one.base, one.end, one.size) for one in self._segments)
             limit, snapshots = self._segments[-1].end, tuple(self.log.snapshots)
-            known = frozenset(self.log.producers.states)
-            self._running_job = ReplayProducers(self.log.directory, limit, snapshots, segments, known)
+            known, transactional = frozenset(self.log.producers.states), self.log.producers.transactional
+            self._running_job = ReplayProducers(self.log.directory, limit, snapshots, segments, known, transactional)
         elif self._running_job is None and self.stage is CompactionStage.MAPPING:
-            self._running_job = MapKeys(self._slice(self._to_map[0]), self.plan.dirty, self._map)
+            self._running_job = MapKeys(self._slice(self._to_map[0]), self.plan.dirty, self._map, self._aborted)
         elif self._running_job is None and self.stage is CompactionStage.CLEANING:
             assert self._rules is not None, "the rules are set when the offset map is complete"
             part, unchanged = self._slice(self._to_clean[0]), self._position < self._unchanged_to
             if unchanged:
                 part = replace(part, most_bytes=min(part.most_bytes, self._unchanged_to - self._position))
-            self._running_job = CleanSegment(part, self._groups[0][-1].end, self._epoch, self._rules, unchanged)
+            self._running_job = CleanSegment(
+                part, self._groups[0][-1].end, self._epoch, self._rules, unchanged, self._open
+            )
         else:
             return None
         return self._running_job
@@ -179,6 +188,10 @@ class LogCompaction:
             now_ms=self.plan.now_ms,
             delete_retention_ms=self.plan.delete_retention_ms,
             purge_below=self.plan.purge_below,
+            markers_below=self._markers_below,
+            aborted=self._aborted,
+            last_markers=self._producers.last_markers,
+            open_at=self._producers.open_at,
         )
         self._groups = deque(self._grouped([one for one in self._segments if one.base < self._mapped_to]))
         self.bytes_before = sum(segment.size for group in self._groups for segment in group)
@@ -208,7 +221,8 @@ class LogCompaction:
         group = self._groups[0]
         self.stage, self._position, self._to_clean = CompactionStage.CLEANING, 0, deque(group)
         self._changed, self._unchanged_to = len(group) > 1, 0
-        self._before_group = self._epoch, self.records_before, self.records_after
+        self._markers = set()
+        self._before_group = self._epoch, self._open, self.records_before, self.records_after
         self._new = Segment(self.log.directory, group[0].base, self.log.settings.index_interval)
         self._new.path = cleaned_path(self.log.directory, group[0].base)
 
@@ -217,7 +231,7 @@ class LogCompaction:
         assert new is not None, "a group of segments is being cleaned"
         if found.changed and not self._changed:
             self._changed, self._unchanged_to, self._position = True, self._position, 0
-            self._epoch, self.records_before, self.records_after = self._before_group
+            self._epoch, self._open, self.records_before, self.records_after = self._before_group
             return
         if found.data and self._changed:
             generation = self.log.disk.append(new.path, found.data)
@@ -225,7 +239,9 @@ class LogCompaction:
             for header in found.headers:
                 new.note(header)
         self._position, self._offset, self._epoch = found.position, found.offset, found.epoch
-        self._purged = max(self._purged, found.purged)
+        self._purged = max(self._purged, found.purged, self._raised_purged if found.markers else 0)
+        self._open = found.open
+        self._markers.update(found.markers)
         self.records_before += found.records_before
         self.records_after += found.records_after
         if self._position >= self._to_clean[0].size:
@@ -242,7 +258,7 @@ class LogCompaction:
         # Compaction is no write: otherwise a segment that is compacted often would never expire.
         new.written_at = group[-1].written_at
         new.seal()
-        self.log.replace_group(group, new, self._purged)
+        self.log.replace_group(group, new, self._purged, self._markers)
         self.stage = CompactionStage.SWAPPING
 
     def _next_group(self) -> None:

@@ -25,22 +25,30 @@ them:
   log gives the same producer states. These headers also keep their newest timestamp, which is part of the producer
   state.
 
+The records of aborted transactions replace nothing, and the cleaner removes them. It removes a transaction marker like
+a tombstone, but only when nothing is left that opens its transaction in a replay: no batch, no header without records,
+and no producer snapshot. It keeps the last marker of each producer. A marker always keeps its record, because clients
+read it.
+
 Clients may have written batches whose records cannot be parsed. The cleaner keeps such a batch, because it cannot know
 what the batch contains. A wrong CRC is different: it proves damage, and the cleaning stops.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
 
 from ..disk.interface import DiskReader
 from ..limits import MAX_BATCH, MAX_DECOMPRESSED
+from ..log.abort_index import Abort
 from ..log.leader_epochs import EpochEntry, LeaderEpochCache
 from ..log.producer_state import ProducerStates
-from ..log.segment import BadBatch, batch_fault, snapshot_path, walk
+from ..log.segment import BadBatch, batch_fault, read_marker, snapshot_path, walk
 from ..records.batch import (
     DELETE_HORIZON,
     HEADER_SIZE,
@@ -53,6 +61,7 @@ from ..records.batch import (
 )
 from ..records.compression import compress
 from ..records.keys import Span, body_of, spans
+from ..records.markers import in_transaction
 from .offset_map import OffsetMap
 
 
@@ -70,6 +79,19 @@ class Slice(msgspec.Struct, frozen=True):
     end: int  # the offset at which the segment ends
     epochs: tuple[EpochEntry, ...]  # all leader epochs of the log
     most_bytes: int
+
+
+class AbortedBatches:
+    """Knows whether a batch belongs to one of these aborted transactions."""
+
+    def __init__(self, aborts: Iterable[Abort] = ()) -> None:
+        self._bounds: dict[int, list[int]] = {}  # by producer id: first offset, marker, first offset, marker, ...
+        for abort in aborts:
+            self._bounds.setdefault(abort.producer_id, []).extend((abort.first_offset, abort.marker_offset))
+
+    def __contains__(self, header: BatchHeader) -> bool:
+        bounds = self._bounds.get(header.producer_id)
+        return bounds is not None and header.is_transactional and bisect_right(bounds, header.base_offset) % 2 == 1
 
 
 class Mapped(msgspec.Struct, frozen=True):
@@ -92,6 +114,7 @@ class MapKeys(msgspec.Struct, frozen=True):
     slice: Slice
     dirty: int  # the segments below this offset were cleaned earlier
     map: OffsetMap
+    aborted: AbortedBatches
 
     @property
     def name(self) -> str:
@@ -101,7 +124,8 @@ class MapKeys(msgspec.Struct, frozen=True):
         position, offset = self.slice.position, self.slice.offset
         try:
             for at, header, data in _batches(reader, self.slice):
-                if header.next_offset > self.dirty and not self.map.add(_last_offsets(header, data)):
+                counts = header.next_offset > self.dirty and header not in self.aborted
+                if counts and not self.map.add(_last_offsets(header, data)):
                     return Mapped(position, offset, full=True)
                 position, offset = at + header.size, header.next_offset
         except UnreadableSegment as damage:
@@ -115,6 +139,8 @@ class Replayed(msgspec.Struct, frozen=True):
     repeatable: frozenset[int] = frozenset()  # base offsets of batches that a producer may send again
     # Producer id -> its epoch and last sequence number.
     last_sequences: Mapping[int, tuple[int, int]] = msgspec.field(default_factory=dict)
+    last_markers: frozenset[int] = frozenset()  # the offset of each producer's last transaction marker
+    open_at: tuple[tuple[int, int], ...] = ()  # (offset of a snapshot, a producer with an open transaction), sorted
     damage: str | None = None
 
 
@@ -132,6 +158,7 @@ class ReplayProducers(msgspec.Struct, frozen=True):
     # Path, base offset, end offset and size of each, in the order of the log.
     segments: tuple[tuple[str, int, int, int], ...]
     known: frozenset[int]  # the producers whose state has not expired
+    transactional: bool  # whether the log has had transactions
 
     @property
     def name(self) -> str:
@@ -139,27 +166,38 @@ class ReplayProducers(msgspec.Struct, frozen=True):
 
     def run(self, reader: DiskReader) -> Replayed:
         states, offset = ProducerStates(), 0
-        for taken in sorted((taken for taken in self.snapshots if taken <= self.limit), reverse=True):
-            path = snapshot_path(self.directory, taken)
-            try:
-                offset, states = ProducerStates.decode(reader.read(path, 0, reader.size(path) or 0))
+        open_at: list[tuple[int, int]] = []
+        for number, (taken, snapshot) in enumerate(self._snapshots(reader)):
+            if number == 0:
+                offset, states = taken, snapshot
+            if not self.transactional:
                 break
-            except ValueError:
-                continue
+            open_at += ((taken, pid) for pid in snapshot.open)
         try:
             for path, base, end, size in self.segments:
                 if not offset < end <= self.limit:
                     continue
-                for _, header in walk(reader, path, position=0, expected=base, stop=size, compacted=True):
-                    if header.base_offset >= offset:
-                        states.apply(header)
+                states.replay(
+                    (header, read_marker(reader, path, at, header))
+                    for at, header in walk(reader, path, position=0, expected=base, stop=size, compacted=True)
+                    if header.base_offset >= offset
+                )
         except BadBatch as bad:
             return Replayed(damage=f"{path}, byte {bad.position}: {bad.sentence}")
         known = {pid: state for pid, state in states.states.items() if pid in self.known}
         return Replayed(
             frozenset(batch.base_offset for state in known.values() for batch in state.batches),
             {pid: (state.epoch, state.last_sequence) for pid, state in known.items()},
+            frozenset(state.marker_offset for state in known.values()),
+            tuple(sorted(open_at)),
         )
+
+    def _snapshots(self, reader: DiskReader) -> Iterator[tuple[int, ProducerStates]]:
+        """Yield the readable snapshots up to `limit`, the newest first."""
+        for taken in sorted((taken for taken in self.snapshots if taken <= self.limit), reverse=True):
+            path = snapshot_path(self.directory, taken)
+            with suppress(ValueError):
+                yield ProducerStates.decode(reader.read(path, 0, reader.size(path) or 0))
 
 
 class Rules(msgspec.Struct, frozen=True):
@@ -172,6 +210,10 @@ class Rules(msgspec.Struct, frozen=True):
     now_ms: int
     delete_retention_ms: int
     purge_below: int  # keep the tombstones at this offset and above
+    markers_below: int = 0  # keep the transaction markers at this offset and above
+    aborted: AbortedBatches = AbortedBatches()
+    last_markers: frozenset[int] = frozenset()  # as in `Replayed`
+    open_at: tuple[tuple[int, int], ...] = ()  # as in `Replayed`
 
 
 class Cleaned(msgspec.Struct, frozen=True):
@@ -184,8 +226,10 @@ class Cleaned(msgspec.Struct, frozen=True):
     epoch: int  # the leader epoch of the last batch in the slice
     records_before: int = 0
     records_after: int = 0
-    purged: int = 0  # the offset after the last removed tombstone, or 0
+    purged: int = 0  # the offset after the last removed tombstone or marker, or 0
     changed: bool = False  # whether the cleaner removed or changed anything in the slice
+    open: frozenset[int] = frozenset()  # for the next slice
+    markers: tuple[int, ...] = ()  # the offsets of the removed transaction markers
     damage: str | None = None
 
 
@@ -197,6 +241,7 @@ class CleanSegment(msgspec.Struct, frozen=True):
     epoch: int  # the leader epoch of the previous batch
     rules: Rules
     unchanged: bool = False  # the first pass over this slice found that nothing in it changes
+    open: frozenset[int] = frozenset()  # the producers whose next marker has something to end
 
     @property
     def name(self) -> str:
@@ -207,35 +252,64 @@ class CleanSegment(msgspec.Struct, frozen=True):
         headers: list[BatchHeader] = []
         position, offset, epoch = self.slice.position, self.slice.offset, self.epoch
         before, purged, changed = 0, 0, False
+        opened, markers = set(self.open), []
         try:
             for at, header, data in _batches(reader, self.slice):
                 needed = header.leader_epoch > epoch or header.next_offset == self.group_end
+                opened.update(_open_between(self.rules.open_at, offset, header.next_offset))
+                if header.is_control:
+                    needed = needed or header.producer_id in opened
+                    opened.discard(header.producer_id)
+                elif in_transaction(header):
+                    opened.add(header.producer_id)
                 kept, gone = (bytes(data), 0) if self.unchanged else clean(data, header, self.rules, needed=needed)
                 purged, changed = max(purged, gone), changed or kept != data
                 before += header.count
                 if kept:
                     parts.append(kept)
                     headers.append(parse_header(kept))
+                elif header.is_control:
+                    markers.append(header.base_offset)
                 position, offset, epoch = at + header.size, header.next_offset, header.leader_epoch
         except UnreadableSegment as damage:
             return Cleaned(b"", [], position, offset, epoch, damage=str(damage))
         after = sum(header.count for header in headers)
-        return Cleaned(b"".join(parts), headers, position, offset, epoch, before, after, purged, changed)
+        return Cleaned(
+            b"".join(parts),
+            headers,
+            position,
+            offset,
+            epoch,
+            before,
+            after,
+            purged,
+            changed,
+            frozenset(opened),
+            tuple(markers),
+        )
+
+
+def _open_between(open_at: tuple[tuple[int, int], ...], offset: int, end: int) -> list[int]:
+    """Return the producers with an open transaction in a snapshot at one of the offsets [offset, end)."""
+    return [pid for _, pid in open_at[bisect_right(open_at, (offset, -1)) : bisect_right(open_at, (end, -1))]]
 
 
 def clean(data: memoryview, header: BatchHeader, rules: Rules, *, needed: bool) -> tuple[bytes, int]:
-    """Clean one batch. Returns (the new batch or nothing, the offset after the last removed tombstone or 0).
+    """Clean one batch. Returns (the new batch or nothing, the offset after the last removed tombstone or
+    marker or 0).
 
-    With `needed`, at least the header of the batch is kept.
+    With `needed`, at least the header of the batch is kept, and the whole of a marker.
     """
     if header.is_control:
-        return bytes(data), 0
+        return (bytes(data), 0) if needed else _clean_marker(data, header, rules)
     remembered = header.producer_id >= 0 and (
         header.base_offset in rules.repeatable
         or rules.last_sequences.get(header.producer_id) == (header.producer_epoch, header.last_sequence)
     )
     if not header.count:
         return bytes(data) if needed or remembered else b"", 0
+    if header in rules.aborted:
+        return rebuild(header, b"", 0) if needed or remembered else b"", 0
     try:
         body = body_of(data, header)
         found = spans(body, header.count)
@@ -264,6 +338,21 @@ def clean(data: memoryview, header: BatchHeader, rules: Rules, *, needed: bool) 
     if not readable or HEADER_SIZE + len(records) > MAX_BATCH:
         return bytes(data), 0  # longer timestamps or weaker compression have made the batch too large
     return rebuild(replace(header, max_timestamp=newest), records, len(stay)), purged
+
+
+def _clean_marker(data: memoryview, header: BatchHeader, rules: Rules) -> tuple[bytes, int]:
+    """Like `clean`, for a marker of whose transaction nothing is left."""
+    if header.base_offset in rules.last_markers:
+        return bytes(data), 0
+    if header.delete_horizon is None:
+        body, horizon = body_of(data, header), rules.now_ms + rules.delete_retention_ms
+        record = _moved(body, spans(body, 1), header.base_timestamp - horizon)
+        return rebuild(
+            replace(header, base_timestamp=horizon, attributes=header.attributes | DELETE_HORIZON), record, 1
+        ), 0
+    if header.delete_horizon <= rules.now_ms and header.base_offset < rules.markers_below:
+        return b"", header.next_offset
+    return bytes(data), 0
 
 
 def _stay(found: list[Span], header: BatchHeader, rules: Rules) -> tuple[list[Span], int]:

@@ -90,8 +90,8 @@ class Log(SegmentChain):
         self, disk: Disk, directory: str, topic_id: bytes, settings: LogSettings, recovered: Recovered
     ) -> None:
         super().__init__(disk, directory, settings, recovered)
-        self._snapshots = ProducerSnapshots(disk, directory, recovered)
         self._reader = LogReader(self)
+        self._snapshots = ProducerSnapshots(self, self._reader, recovered)
         self._swapper = SegmentSwapper(self)
         self._trimmer = Trimmer(self, self._snapshots, self._swapper, clean=recovered.clean)
 
@@ -360,10 +360,10 @@ class Log(SegmentChain):
             segment.created = generation
         for header in headers:
             segment.note(header)
-            if markers and header.base_offset in markers:
-                self._end_transaction(header, markers[header.base_offset])
-            else:
+            if not markers or header.base_offset not in markers:
                 self._snapshots.producers.apply(header)
+            elif abort := self._snapshots.producers.end(header, markers[header.base_offset]):
+                self.aborts.add(abort)
         self.end = end = segment.end
         counted = size // LAZY_SNAPSHOT_DIVISOR if self.lazy else size
         self._since_snapshot += counted + self.settings.batch_cost * len(headers)
@@ -375,11 +375,6 @@ class Log(SegmentChain):
         if segment.index is not None and len(segment.index.offsets) - segment.index_saved >= LAZY_ENTRIES:
             self.save_index(segment, lazy=True)
         return Appended(headers[0].base_offset, end - 1, generation, size)
-
-    def _end_transaction(self, header: BatchHeader, marker: Marker) -> None:
-        abort = self._snapshots.producers.end(header, marker)
-        if abort is not None:
-            self.aborts.add(abort)
 
     def assign_epoch(self, epoch: int) -> Generation | None:
         """Begin `epoch` at the end of the log, as leader. Returns None if the epoch has begun already."""
@@ -519,13 +514,10 @@ class Log(SegmentChain):
 
     def _replay(self) -> None:
         """Compute the producer states and the aborts from the newest readable snapshot and the batches after it."""
-        start = self._snapshots.restore(self.start)
+        start, self._snapshots.producers = self._snapshots.newest(self.end)
         self.aborts.truncate(start)
-        for header, marker in self._reader.replay(start, self.end):
-            if marker is None:
-                self._snapshots.producers.apply(header)
-            else:
-                self._end_transaction(header, marker)
+        for abort in self._snapshots.producers.replay(self._reader.replay(start, self.end)):
+            self.aborts.add(abort)
 
     def reset_to(self, offset: int, purged: int = -1, producers: ProducerStates | None = None) -> Generation:
         """Delete all records. The next record gets `offset`. The caller must first set the recovery point to 0 durably.

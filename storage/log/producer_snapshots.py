@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from ..disk.interface import Disk
 from .producer_state import ProducerStates
+from .reading import LogReader
 from .recovery import Recovered
 from .segment import snapshot_path
+from .segment_chain import SegmentChain
 
 
 class ProducerSnapshots:
     """The producer states at the end of one log, and the offsets at which it has snapshots of them."""
 
-    def __init__(self, disk: Disk, directory: str, recovered: Recovered) -> None:
-        self._disk = disk
-        self._directory = directory
+    def __init__(self, chain: SegmentChain, reader: LogReader, recovered: Recovered) -> None:
+        self._chain = chain
+        self._reader = reader
+        self._disk = chain.disk
+        self._directory = chain.directory
         self.producers = recovered.producers
         self.offsets = list(recovered.snapshots)
 
@@ -28,22 +31,28 @@ class ProducerSnapshots:
         """Write a producer snapshot at `offset` if it is missing, for example because the disk was full. After the
         deletion of a segment, only the snapshot has the states of its producers.
         """
-        if offset not in self.offsets and self.producers.states:
+        if offset in self.offsets or not self.producers.states:
+            return
+        if self.producers.transactional:  # only the log knows which transactions were open there
+            self._chain.save_aborts()
+            start, known = self.newest(offset)
+            known.replay(self._reader.replay(start, offset))
+        else:
             known = self.producers.before(offset, len(self.producers.states))
-            self._disk.replace(snapshot_path(self._directory, offset), known.encode(offset))
-            self.offsets.append(offset)
+        self._disk.replace(snapshot_path(self._directory, offset), known.encode(offset))
+        self.offsets.append(offset)
 
-    def restore(self, start: int) -> int:
-        """Go back to the states of the newest readable snapshot. Returns its offset, or `start` if there is none."""
-        self.producers = ProducerStates()
-        for offset in sorted(self.offsets, reverse=True):
+    def newest(self, end: int) -> tuple[int, ProducerStates]:
+        """Return the offset and the states of the newest readable snapshot up to `end`. Without one, a replay begins
+        at the first segment.
+        """
+        for offset in sorted((offset for offset in self.offsets if offset <= end), reverse=True):
             path = snapshot_path(self._directory, offset)
             try:
-                start, self.producers = ProducerStates.decode(self._disk.read(path, 0, self._disk.size(path) or 0))
-                break
+                return ProducerStates.decode(self._disk.read(path, 0, self._disk.size(path) or 0))
             except ValueError:
                 self.drop(offset)
-        return start
+        return self._chain.bases[0], ProducerStates()
 
     def drop(self, offset: int) -> None:
         self.offsets.remove(offset)

@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import struct
 from collections import deque
+from collections.abc import Iterable
 from enum import Enum
 from itertools import takewhile
 from typing import NamedTuple
@@ -67,7 +68,7 @@ class Remembered(msgspec.Struct, frozen=True, array_like=True):
     timestamp: int
 
 
-class ProducerState(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
+class ProducerState(msgspec.Struct, frozen=True, array_like=True):
     epoch: int
     last_sequence: int  # -1: the next sequence is 0
     last_timestamp: int
@@ -83,7 +84,7 @@ class ProducerState(msgspec.Struct, frozen=True, array_like=True, omit_defaults=
         return self.batches[-1].last_offset if self.batches else self.marker_offset
 
 
-class _Snapshot(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
+class _Snapshot(msgspec.Struct, frozen=True, array_like=True):
     level: int
     offset: int
     forgotten: bool  # whether any state has expired
@@ -202,6 +203,16 @@ class ProducerStates:
         self.last_abort = offset
         return Abort(pid, state.first_offset, offset, self._oldest(offset + 1))
 
+    def replay(self, batches: Iterable[tuple[BatchHeader, Marker | None]]) -> list[Abort]:
+        """Apply batches, each with its content if it is a marker. Return the aborts among them."""
+        aborts = []
+        for header, marker in batches:
+            if marker is None:
+                self.apply(header)
+            elif abort := self.end(header, marker):
+                aborts.append(abort)
+        return aborts
+
     def _oldest(self, otherwise: int) -> int:
         return next(iter(self.open.values()), otherwise)
 
@@ -281,8 +292,16 @@ class ProducerStates:
 
     def encode(self, offset: int) -> bytes:
         """Encode a snapshot: the states after all batches below `offset`."""
-        level, states = TRANSACTIONAL_LEVEL if self.transactional else PLAIN_LEVEL, dict(sorted(self.states.items()))
-        body = msgspec.msgpack.encode(_Snapshot(level, offset, self.forgotten, states, self.last_abort))
+        states = dict(sorted(self.states.items()))
+        if self.transactional:
+            body = msgspec.msgpack.encode(
+                _Snapshot(TRANSACTIONAL_LEVEL, offset, self.forgotten, states, self.last_abort)
+            )
+        else:
+            plain = {
+                pid: (one.epoch, one.last_sequence, one.last_timestamp, one.batches) for pid, one in states.items()
+            }
+            body = msgspec.msgpack.encode((PLAIN_LEVEL, offset, self.forgotten, plain))
         return _CRC.pack(crc32c(body)) + body
 
     @classmethod

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from ..disk.interface import Buffer
 from ..records.batch import HEADER_SIZE, BatchHeader, InvalidBatch, check_crc, parse_header
 from ..records.keys import body_of
-from ..records.markers import Marker, is_marker
+from ..records.markers import Marker
 from ..records.search import first_record_from
 from .leader_epochs import LeaderEpochCache
 from .segment import BadBatch, Segment, batch_fault, read_marker, walk
@@ -191,7 +191,7 @@ class LogReader:
                 if header.last_offset < offset:
                     continue
                 try:
-                    marker = read_marker(chain.disk, segment.path, position, header) if is_marker(header) else None
+                    marker = read_marker(chain.disk, segment.path, position, header)
                 except BadBatch as bad:
                     raise self.corrupt(bad.offset, bad.sentence) from None
                 yield header, marker

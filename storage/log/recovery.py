@@ -40,7 +40,6 @@ from crc32c import crc32c
 
 from ..disk.interface import DiskReader
 from ..records.batch import HEADER_SIZE, BatchHeader, parse_header
-from ..records.markers import is_marker
 from .abort_index import ABORTS, AbortIndex
 from .leader_epochs import EpochEntry, LeaderEpochCache
 from .producer_state import ProducerStates
@@ -383,9 +382,10 @@ class _Recovery:
             if epoch != expected:
                 raise _Corrupt(f"offset {base}: leader epoch {epoch}, the epoch checkpoint has {expected}")
         if header.producer_id >= 0 and base >= self.replayed:
-            if not is_marker(header):
+            marker = read_marker(self.reader, segment.path, position, header)
+            if marker is None:
                 self.producers.apply(header)
-            elif abort := self.producers.end(header, read_marker(self.reader, segment.path, position, header)):
+            elif abort := self.producers.end(header, marker):
                 self.aborts.add(abort)
         if epoch > self.epochs.latest:
             self.epochs.assign(epoch, self._began(base))

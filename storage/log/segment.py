@@ -156,8 +156,10 @@ def walk(
         expected, epoch = following, leader_epoch
 
 
-def read_marker(reader: DiskReader, path: str, position: int, header: BatchHeader) -> Marker:
-    """Read the transaction marker that `walk` has found. Raises BadBatch."""
+def read_marker(reader: DiskReader, path: str, position: int, header: BatchHeader) -> Marker | None:
+    """Read the content of a batch that `walk` has found, if it is a transaction marker. Raises BadBatch."""
+    if not header.is_control:
+        return None
     try:
         return decode_marker(reader.read(path, position, header.size))
     except InvalidBatch as invalid:

@@ -22,7 +22,7 @@ Only one replacement runs at a time. Between "decided" and "emptied" the log del
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 
 import msgspec
 
@@ -55,16 +55,22 @@ class SegmentSwapper:
         """Whether a replacement is in progress. `synced` continues it."""
         return self._swap is not None or bool(self._unnamed) or self._last_rename_generation > self._chain.disk.synced
 
-    def replace_group(self, group: Sequence[Segment], cleaned: Segment, purged: int) -> None:
+    def replace_group(
+        self, group: Sequence[Segment], cleaned: Segment, purged: int, markers: Set[int] = frozenset()
+    ) -> None:
         """Begin to replace a group by a completely written segment, whose path ends with `.cleaned`.
 
         If the log loses a segment of the group before the step "decided", the replacement is cancelled.
+        `markers` has the offsets of the transaction markers that the new segment lacks.
         """
         chain = self._chain
         assert not self.swapping, "one replacement at a time"
         assert (cleaned.base, cleaned.end) == (group[0].base, group[-1].end), (
             "the cleaned segment covers the offsets of the segments that it replaces"
         )
+        if markers:  # an abort without its marker would hide the later records of its producer
+            chain.aborts.remove(markers)
+            chain.save_aborts()
         chain.compact(max(purged, chain.purged, 0))
         self._swap = _Swap(list(group), cleaned, chain.disk.written)
 

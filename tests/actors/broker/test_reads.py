@@ -13,6 +13,8 @@ from barnabas.actors.kernel import Millis
 from barnabas.actors.messages.consume import (
     EARLIEST,
     LATEST,
+    NEWEST,
+    AbortedTransaction,
     Consume,
     Consumed,
     ConsumedPartition,
@@ -27,11 +29,12 @@ from barnabas.actors.messages.partial_reads import CheckRecords, ConsumePartly, 
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import CorruptLog
 from barnabas.storage.records.batch import decode_batch, encode_batch, iter_headers, parse_header, rebuild
-from support import compaction
+from support import compaction, transactional_logs
 from support.compaction import Keeper
 from support.limits import at_limit
 from support.logs import P0, WALL_MS, batch, grow, state, values
 from support.serving import ASKER, Serving
+from support.transactional_logs import ANN, BOB
 
 
 class Bench(Serving):
@@ -406,3 +409,85 @@ def test_requests_with_many_searches_by_time_take_turns():
         turns += 1
     assert [(found.id, len(found.offsets)) for found in bench.ctx.drain(OffsetsFound)] == [(2, 5), (1, 300)]
     assert turns == 151
+
+
+# --- Transactions ---
+
+
+class TransactionBench(Bench):
+    """Offset 0 is plain, 1 and 2 are an aborted transaction, and the one at 3 is open."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        log = self.replica.log
+        transactional_logs.write(log, -1, "plain")
+        transactional_logs.write(log, ANN, "aborted")
+        transactional_logs.end(log, ANN, commit=False)
+        transactional_logs.write(log, BOB, "open")
+        self.replica.hw = log.end
+
+    def ask_committed(self, offset: int, *, wait: int = 0, min_bytes: int = 1, max_bytes: int = 1 << 20) -> None:
+        part = ConsumePartition(P0, 0, offset, max_bytes)
+        self.reads.consume(ASKER, Consume(1, wait, min_bytes, max_bytes, [part], read_committed=True), self.ctx)
+
+    def advance(self) -> None:
+        self.replica.hw = self.replica.log.end
+        self.reads.committed(P0)
+        self.reads.flush_replies(self.ctx)
+
+
+def offsets_in(data: bytes) -> list[int]:
+    return [header.base_offset for _, header in iter_headers(data)]
+
+
+def test_only_a_reader_of_committed_transactions_stops_at_an_open_one_and_gets_the_aborts() -> None:
+    bench = TransactionBench()
+    bench.ask_committed(0)
+    part = bench.answer()
+    assert (offsets_in(part.records.data), part.hw, part.last_stable) == ([0, 1, 2], 4, 3)
+    assert part.aborted == (AbortedTransaction(ANN, 1),)
+    bench.ask(0)
+    part = bench.answer()
+    assert (offsets_in(part.records.data), part.last_stable, part.aborted) == ([0, 1, 2, 3], 3, ())
+
+
+def test_an_answer_lists_no_abort_behind_its_records() -> None:
+    bench = TransactionBench()
+    bench.ask_committed(0, max_bytes=1)
+    assert bench.answer().aborted == ()
+
+
+def test_an_answer_lists_the_aborts_of_records_that_are_read_later() -> None:
+    bench = TransactionBench()
+    asked = ConsumePartly(1, 0, 1, 1 << 20, [ConsumePartition(P0, 0, 0, 1 << 20)], read_committed=True, read_bytes=0)
+    bench.reads.consume(ASKER, asked, bench.ctx)
+    part = bench.answer()
+    assert (offsets_in(part.stored.read(1 << 20)), part.aborted) == ([0, 1, 2], (AbortedTransaction(ANN, 1),))
+
+
+@pytest.mark.parametrize("offset", [3, 4])
+def test_a_reader_at_or_behind_an_open_transaction_waits_for_its_committed_marker(offset: int) -> None:
+    bench = TransactionBench()
+    bench.ask_committed(offset, wait=500)
+    transactional_logs.write(bench.replica.log, -1, "later")
+    bench.advance()
+    transactional_logs.end(bench.replica.log, BOB, commit=True)
+    bench.reads.committed(P0)
+    bench.reads.flush_replies(bench.ctx)
+    assert bench.answer() is None
+    bench.advance()
+    assert offsets_in(bench.answer().records.data) == [*range(offset, 6)]
+
+
+def test_records_behind_an_open_transaction_do_not_count_towards_min_bytes() -> None:
+    bench = TransactionBench()
+    bench.ask_committed(0, wait=500, min_bytes=10_000)
+    assert bench.answer() is None
+
+
+@pytest.mark.parametrize(("timestamp", "committed", "any_reader"), [(LATEST, 3, 4), (NEWEST, 2, 3), (3, -1, 3)])
+def test_searches_of_committed_offsets_end_at_the_open_transaction(timestamp, committed, any_reader) -> None:
+    bench = TransactionBench()
+    bench.reads.find_offsets(ASKER, FindOffsets(1, [OffsetQuery(P0, 0, timestamp)], read_committed=True), bench.ctx)
+    [found] = bench.ctx.drain(OffsetsFound)
+    assert (found.offsets[0].offset, bench.offset(timestamp).offset) == (committed, any_reader)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from barnabas.actors.kernel import Millis
 from barnabas.actors.messages.brokers import IsrChange
 from barnabas.actors.messages.replication import FetchPartition
@@ -9,6 +11,7 @@ from barnabas.actors.replication.replica import PartitionLeaderRole, Replica
 from barnabas.storage.disk.interface import Generation
 from barnabas.storage.log.log import Log
 from support.logs import P0, flush, grow, new_log, state
+from support.transactional_logs import ANN, write
 
 BROKER_EPOCHS = {1: 11, 2: 12, 3: 13}
 NOW, LAG = Millis(0), 5_000
@@ -306,3 +309,14 @@ def test_who_waits_has_no_role() -> None:
     copy.lead(1, state(), Millis(0))
     copy.wait(state(leader=-1, epoch=1))
     assert (copy.leading, copy.following, copy.hw, copy.leader_epoch) == (None, None, 1, 1)
+
+
+@pytest.mark.parametrize(("purged", "open_transaction", "end"), [(9, True, 0), (9, False, 4), (4, True, 4)])
+def test_an_unfinished_copy_that_waits_for_a_marker_begins_again_with_a_new_leader(
+    purged, open_transaction, end
+) -> None:
+    copy = replica()
+    write(copy.log, ANN if open_transaction else -1, "a", leader_epoch=copy.log.last_epoch)
+    copy.log.compact(purged)
+    copy.follow(state(leader=2, epoch=5), nowhere)
+    assert copy.log.end == end

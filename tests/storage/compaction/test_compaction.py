@@ -160,12 +160,10 @@ def test_a_record_without_a_key_is_kept() -> None:
     assert [(record.key, record.value) for record in decode_batch(kept)] == [(None, b"1"), (None, None)]
 
 
-def test_what_cannot_be_parsed_is_kept_and_markers_too() -> None:
+def test_what_cannot_be_parsed_is_kept() -> None:
     data = bytearray(batch(("a", "1"), ("b", "2")))
     data[HEADER_SIZE] = 0xFF
     assert cleaned(memoryview(data), rules(a=9, b=9)) == (bytes(data), 0)
-    marker = memoryview(encode_batch([Record(b"\0\0\0\1", b"")], producer_id=3, producer_epoch=0, control=True))
-    assert cleaned(marker, rules()) == (bytes(marker), 0)
 
 
 def test_no_key_passes_for_the_digest_of_another() -> None:
