@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING
 
 from ..actors.messages.envelope import Partition
 from .invariants.replica_logs import ReplicaLog
-from .state_views import images_of, raft_of, replicas_of
+from .state_views import images_of, raft_of, replicas_of, shards_of, transaction_shards
 from .world import Micros
 
 if TYPE_CHECKING:
@@ -41,6 +41,9 @@ L3_S = 3.0
 """Seconds. The next heartbeat reveals a missing update within 500 ms. But the metadata may change
 again in the meantime.
 """
+
+GL2_S = 3.0
+"""Seconds. A preferred leader may be elected just before the end of a run."""
 
 SOMEBODY_LEAVES = 0.3
 OFTEN_LEAVES = 0.7  # in an intense run
@@ -130,6 +133,12 @@ class Convergence:
                     if image.end < run.metadata.end and not none_any_more:
                         return False
         return True
+
+    def coordinators_loaded(self) -> bool:
+        """GL2: Return whether the coordinators of groups and transactions have loaded their partitions."""
+        hosts = [self._run.world.hosts[name] for name in self._run.machines.brokers]
+        shards = (shard for host in hosts for shard in (*shards_of(host).values(), *transaction_shards(host).values()))
+        return all(shard.log.loaded for shard in shards)
 
     def in_sync(self) -> bool:
         """L4, L6, L9: Return whether all replicas are in sync, and the workloads have recovered too."""

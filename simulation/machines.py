@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import cast
 
 from ..actors.broker.broker import Broker, BrokerConfig
 from ..actors.controller.controller import ControllerConfig
@@ -13,6 +14,8 @@ from ..actors.metadata.broker_configs import RETENTION_CHECK
 from ..actors.node import Node
 from ..actors.quorum.raft import RaftConfig
 from ..actors.quorum.voters import Voter, VoterSet
+from ..actors.transactions.coordinator import TransactionCoordinator
+from ..actors.transactions.decisions import LAST_EPOCH
 from ..cluster.node.node_actors import BROKER, broker_actors, controller_actors
 from ..storage.disk.memory import MemoryDisk
 from ..storage.log.settings import LogSettings
@@ -41,6 +44,7 @@ class Machines:
         self.group_settings = GroupCoordinatorSettings()
         self.static_configs = {RETENTION_CHECK: "1000"}  # short, so that records expire within a run
         self.first_level = 1  # the cluster level of the new cluster
+        self.last_epoch = LAST_EPOCH  # of transactional producers
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
         letter = "b" if shape.combined else "k"
         voters = range(shape.first_id, shape.first_id + shape.controllers)
@@ -121,4 +125,5 @@ class Machines:
                 static_configs=self.static_configs,
             )
             actors |= broker_actors(boot.name, broker, self.group_settings, serves_kafka=kafka)
+            cast("TransactionCoordinator", actors["transactions"]).last_epoch = self.last_epoch
         return actors

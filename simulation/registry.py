@@ -13,12 +13,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from .invariants.committed_reads import CommittedReadsChecker
 from .invariants.groups import GroupsChecker
 from .invariants.kafka_connections import KafkaConnectionsChecker
 from .invariants.levels import LevelsChecker
 from .invariants.log_contents import LogContentsChecker
 from .invariants.reassignments import ReassignmentsChecker
 from .invariants.snapshots import SnapshotsChecker
+from .invariants.transaction_coordinators import TransactionCoordinatorsChecker
+from .invariants.transactions import TransactionsChecker
 from .oracle import Checker
 from .workload import Command, Workload
 from .workloads.changes import ChangesWorkload
@@ -29,6 +32,7 @@ from .workloads.levels import LevelsWorkload
 from .workloads.log import LogWorkload
 from .workloads.retention import RetentionWorkload
 from .workloads.security import SecurityWorkload
+from .workloads.transactions import TransactionsWorkload
 
 if TYPE_CHECKING:
     from .run import Simulation
@@ -42,6 +46,7 @@ _ALL: tuple[type[Workload], ...] = (
     LevelsWorkload,
     KafkaWorkload,
     SecurityWorkload,
+    TransactionsWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""
@@ -58,7 +63,13 @@ def families(run: Simulation) -> list[Checker]:
         LogContentsChecker(run),
         *[LevelsChecker(run)] * ("levels" in run.swarm.workloads),
         KafkaConnectionsChecker(),
+        *(_of_transactions(run) if "transactions" in run.swarm.workloads else ()),
     ]
+
+
+def _of_transactions(run: Simulation) -> list[Checker]:
+    transactions = TransactionsChecker(run)
+    return [TransactionCoordinatorsChecker(run), transactions, CommittedReadsChecker(transactions)]
 
 
 def commands() -> tuple[type[Command], ...]:

@@ -30,7 +30,7 @@ from . import beyond_budget as beyond
 from .analysis import analyse
 from .beyond_budget import BeyondChecker
 from .cluster_budget import LEAST_WORK, ClusterBudget
-from .convergence import L1_S, L2_S, L3_S, Convergence, leavers, quiet_restarts, somebody_leaves
+from .convergence import GL2_S, L1_S, L2_S, L3_S, Convergence, leavers, quiet_restarts, somebody_leaves
 from .fault import Fault
 from .history import Op
 from .invariants.check_quorum import CheckQuorumChecker
@@ -93,6 +93,7 @@ class Options(msgspec.Struct, frozen=True):
     faults: bool = True
     weights: dict[str, float] | None = None  # replaces the random choice of faults
     workloads: Collection[str] | None = None  # replaces the random choice of additional workloads
+    always: str = ""  # a workload that runs with every seed, besides those that the seed chooses
     figures: dict[str, Settings] = {}  # for each workload: settings that replace random ones
     converge_s: float = 60.0
     slowest: float = SLOWEST  # the run is stopped if a simulated second takes more processor seconds than this
@@ -166,10 +167,12 @@ class Simulation:
                 continue
             random = self.world.random(f"swarm/workload/{name}")
             settings = workload.draw(random, swarm.shape)
-            while settings is None and wanted is not None:
+            while settings is None and (wanted is not None or name == options.always):
                 settings = workload.draw(random, swarm.shape)
             if settings is not None:
                 drawn[name] = {**settings, **options.figures.get(name, {})}
+                if options.shape is None:
+                    swarm = msgspec.structs.replace(swarm, shape=workload.lighten(swarm.shape))
         return msgspec.structs.replace(swarm, workloads=drawn)
 
     # --- Recording and replaying steps ---
@@ -252,6 +255,8 @@ class Simulation:
             workload.conclude()
         if not self._until(lambda: all(workload.concluded() for workload in workloads), seldom=True):
             wrong.append(self._late("L8: not everything can be read"))
+        if not wrong and not self._until(well.coordinators_loaded, GL2_S):
+            wrong.append(self._late("GL2: a coordinator has not loaded its partition", GL2_S))
         if not wrong:
             self.world.at_rest = True
             self.oracle.at_rest(self.world)

@@ -15,6 +15,8 @@ from ..actors.messages.envelope import Partition, TopicId
 from ..actors.metadata.internal_topics import partition_of
 from ..actors.quorum.state import QuorumState
 from ..actors.quorum.state import read as read_quorum_state
+from ..actors.transactions.coordinator import TransactionCoordinator
+from ..actors.transactions.shard import TransactionShard
 from ..storage.disk.memory import MemoryDisk
 from ..storage.disk.memory_tree import Directory, File
 from ..storage.log.leader_epochs import LeaderEpochCache
@@ -244,7 +246,7 @@ def durable_quorum_state(host: Host) -> QuorumState:
     return read_quorum_state(DurableReader(host.disk)) or QuorumState()
 
 
-# --- Group coordinators ---
+# --- Coordinators ---
 
 
 class CoordinatorView:
@@ -274,6 +276,12 @@ def shards_of(host: Host) -> Mapping[Partition, GroupCoordinatorShard]:
     """Return the partitions of `__consumer_offsets` that a host's running broker coordinates."""
     actor = host.node.actors.get("groups") if host.node is not None else None
     return cast("Mapping[Partition, GroupCoordinatorShard]", getattr(actor, "shards", {}))
+
+
+def transaction_shards(host: Host) -> Mapping[Partition, TransactionShard]:
+    """Return the partitions of `__transaction_state` that a host's running broker coordinates."""
+    actor = None if host.node is None else host.node.actors.get("transactions")
+    return actor.shards if isinstance(actor, TransactionCoordinator) else {}
 
 
 def looking_at(host: Host, partition: Partition) -> set[str]:

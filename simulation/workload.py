@@ -79,6 +79,11 @@ class Workload:
         """
         return None
 
+    @classmethod
+    def lighten(cls, shape: Shape) -> Shape:
+        """Return a random shape as it shall be in a run with this workload. An expensive workload lowers the load."""
+        return shape
+
     def __init__(self, run: Simulation, settings: Settings) -> None:
         self.run = run
         self.settings = settings
@@ -124,6 +129,10 @@ class Workload:
         other brokers are down may exist on only one broker at first.
         """
         return True
+
+    def movable(self) -> list[tuple[str, int]]:
+        """Return partitions that the workload `changes` may move, besides those of the first workload."""
+        return []
 
     def settled(self) -> bool:
         return True

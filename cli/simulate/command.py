@@ -22,11 +22,13 @@ class Ask(NamedTuple):
     trace: bool = False
     node: str | None = None
     partition: str | None = None
+    transactions: bool = False
 
     def replay(self, seed: int) -> str:
         """Return the command that repeats the run of a seed."""
         shapes = " --shapes usual" if self.usual else ""
-        return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}"
+        transactions = " --transactions" if self.transactions else ""
+        return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}{transactions}"
 
 
 def register(commands: Commands) -> None:
@@ -60,6 +62,9 @@ def register(commands: Commands) -> None:
         choices=("usual", "drawn"),
         default="drawn",
         help="the cluster: brokers and controllers drawn by the seed, or three nodes that are both (default: drawn)",
+    )
+    simulate.add_argument(
+        "--transactions", action="store_true", help="give every seed transactions (default: about a third of them)"
     )
     simulate.add_argument("--jobs", type=positive, metavar="N", help="seeds at the same time (default: one per core)")
     simulate.add_argument(
@@ -116,6 +121,7 @@ def run_simulate(arguments: argparse.Namespace) -> int:
         arguments.trace,
         arguments.node,
         arguments.partition,
+        arguments.transactions,
     )
     reports: list[Report] = []
     for report in _reports(arguments, ask):
@@ -183,7 +189,8 @@ def _reports(arguments: argparse.Namespace, ask: Ask) -> "Iterator[Report]":
 def _one(seed: int, ask: Ask) -> "Report":
     from ...simulation.run import Options, simulate
 
-    options = Options(clusters=not ask.usual, beyond=not ask.usual)
+    always = "transactions" if ask.transactions else ""
+    options = Options(clusters=not ask.usual, beyond=not ask.usual and not always, always=always)
     return told(ask, options, lambda told: simulate(seed, ask.seconds, told))
 
 

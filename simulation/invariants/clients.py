@@ -81,7 +81,7 @@ class ClientsChecker(Checker):
                     header = parse_header(batch.batch.data)
                     batches[batch.partition] = (header.count, header.crc)
                 self._requests[place] = _Request(body.acks, batches)
-        elif type(body) is FindOffsets:
+        elif type(body) is FindOffsets and not body.read_committed:  # `committed_reads` checks the others
             place = (envelope.sender, envelope.incarnation, target, body.id)
             asked = Counter(query.partition for query in body.queries)
             self._latest[place] = tuple(

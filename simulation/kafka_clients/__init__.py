@@ -5,6 +5,6 @@ and checkers treat both alike. A model gives up where the real client would, and
 
     client.py       connections, timeouts and metadata, for all models
     libraries.py    the differences between librdkafka and the Java client
-    producer.py, consumer.py, and member.py with classic_member.py and heartbeat_member.py
+    producer.py, transactional_producer.py, consumer.py, and member.py with classic_member.py and heartbeat_member.py
     selection.py    which clients of a run are models
 """

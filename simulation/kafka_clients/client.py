@@ -72,8 +72,8 @@ def spawn(coroutine: Coroutine[Any, Any, object], result: object = None) -> None
 class BrokerConnection:
     """A connection to one broker. When it ends or a request times out, all its requests get None."""
 
-    def __init__(self, setup: Setup, broker: str) -> None:
-        self._setup, self._world = setup, setup.world
+    def __init__(self, setup: Setup, broker: str, detours: dict[str, Micros]) -> None:
+        self._setup, self._world, self._detours = setup, setup.world, detours
         self.stream = setup.world.streams.connect(setup.host, broker, self)
         self.in_flight: deque[tuple[Header, Micros, Future]] = deque()  # with their deadlines
         self._received = bytearray()
@@ -94,7 +94,12 @@ class BrokerConnection:
         """Send a request that the broker may hold for `wait_ms`. Await the result at once."""
         response = Future()
         deadline = self._world.now + 1000 * (wait_ms + self._setup.timeout_ms)
+        detour = self._detours.pop(_APIS[type(request).__name__].name, None)
+        self.stream.detour += detour or 0
         self.in_flight.append((self.tell(request), deadline, response))
+        if detour is not None:
+            self.stream.detour += 1000 * self._setup.timeout_ms  # the broker learns late that the client is gone
+            self.stream.close()
         if not self._watched:
             self._watch()
         return response
@@ -143,6 +148,8 @@ class KafkaClient(Actor):
         self.setup, self.world, self.library = setup, setup.world, setup.library
         self.host = setup.world.hosts[setup.host]
         self.connections: dict[tuple[str, str], BrokerConnection] = {}  # by broker and purpose
+        # By API: its next request is late by this time. The client gives the connection up at once, as after a timeout.
+        self.detours: dict[str, Micros] = {}
         self.wanted: dict[str, None] = {}  # the topics in Metadata requests
         self.topics: dict[str, Topic] = {}
         self._leaders: dict[Place, tuple[int, int]] = {}  # broker id and leader epoch
@@ -155,10 +162,10 @@ class KafkaClient(Actor):
     def proceed(self) -> None:
         """Send what has become possible. Called after each attempt to get metadata."""
 
-    def give_up(self, what: str, error: int) -> NoReturn:
+    def give_up(self, what: str, error: int, promise: str = "K2") -> NoReturn:
         """End the run, because the real client would pass this error to its application."""
         sentence = f"{self.setup.host} got {ErrorCode(error).name} for {what}"
-        raise Violation("K2", sentence, self.world.now, self.world.steps)
+        raise Violation(promise, sentence, self.world.now, self.world.steps)
 
     def sleep(self, ms: int) -> Future:
         """Return a future that ends after this time, unless it is resolved before."""
@@ -172,7 +179,7 @@ class KafkaClient(Actor):
         """Return the connection to a broker, and open it if necessary. Coordinators have connections of their own."""
         found = self.connections.get((broker, purpose))
         if found is None or found.stream.is_closing():
-            found = self.connections[broker, purpose] = BrokerConnection(self.setup, broker)
+            found = self.connections[broker, purpose] = BrokerConnection(self.setup, broker, self.detours)
         return found
 
     def disconnect(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -10,8 +11,9 @@ from ...actors.clients.commands import Assign, Failure, LookUp, Why
 from ...actors.clients.consumer_callbacks import Chunk, ConsumerCallbacks
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Address, Context, Message
-from ...storage.records.batch import iter_headers
-from ...transport.kafka.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from ...actors.messages.consume import EARLIEST
+from ...storage.records.batch import decode_batch, iter_headers
+from ...transport.kafka.messages.fetch import FetchPartition, FetchRequest, FetchTopic, PartitionData
 from ...transport.kafka.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from .client import BACKOFF_MS, KafkaClient, Place, Setup, by_topic, spawn
 
@@ -27,7 +29,9 @@ _REPEATED = (
     ErrorCode.OFFSET_NOT_AVAILABLE,
     ErrorCode.KAFKA_STORAGE_ERROR,
 )
-"""Not OFFSET_OUT_OF_RANGE: the workloads delete no records, and a real consumer would jump to another offset."""
+"""Not OFFSET_OUT_OF_RANGE: a real consumer would jump to another offset."""
+
+_ABORT_KEY = bytes(4)  # of a control record: version 0, type 0
 
 
 class _Position(msgspec.Struct, eq=False):
@@ -47,6 +51,13 @@ class KafkaConsumer(KafkaClient):
         self._callbacks = callbacks
         self.positions: dict[Place, _Position] = {}
         self._fetching: set[str] = set()
+        # Gets each partition of a response. None: the isolation level is `read_uncommitted`.
+        self.read_committed: Callable[[Place, PartitionData], None] | None = None
+        self.trimmed: set[str] = set()  # topics that lose records: it goes to their start if its position is gone
+
+    @property
+    def _isolation(self) -> int:
+        return int(self.read_committed is not None)
 
     def on_start(self, ctx: Context) -> None:
         super().on_start(ctx)
@@ -87,7 +98,7 @@ class KafkaConsumer(KafkaClient):
             position.busy = True
         parts = by_topic((each.place[0], self._wanted(each)) for each in positions)
         topics = [FetchTopic(name, self.topics[name].id, partitions) for name, partitions in parts]
-        request = FetchRequest(max_wait_ms=MAX_WAIT_MS, min_bytes=1, topics=topics)
+        request = FetchRequest(max_wait_ms=MAX_WAIT_MS, min_bytes=1, isolation_level=self._isolation, topics=topics)
         response = await self.connection(leader).ask(request, MAX_WAIT_MS)
         self._fetching.remove(leader)
         if response is not None and response.error_code:
@@ -102,7 +113,11 @@ class KafkaConsumer(KafkaClient):
             result = None if response is None else results[position.place]
             if result is not None and result.current_leader is not None:
                 self.learn(position.place, result.current_leader.leader_id, result.current_leader.leader_epoch)
-            if self._failed(f"offset {position.offset}", position.place, result):
+            gone = result is not None and result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE
+            if gone and position.place[0] in self.trimmed:
+                position.offset = EARLIEST
+                spawn(self._rest(position))
+            elif self._failed(f"offset {position.offset}", position.place, result):
                 spawn(self._rest(position))
             elif self.positions.get(position.place) is position:
                 position.busy = False
@@ -118,10 +133,21 @@ class KafkaConsumer(KafkaClient):
     def _take(self, position: _Position, result: Any) -> None:  # noqa: ANN401
         chunk = Chunk(*position.place, position.generation, position.offset, result.high_watermark)
         records = result.records or b""
+        if self.read_committed is not None:
+            self.read_committed(position.place, result)
+        coming = sorted(result.aborted_transactions or (), key=lambda aborted: -aborted.first_offset)
+        hidden: set[int] = set()  # producer ids
         for at, header in iter_headers(records):
-            chunk.batches.append(bytes(records[at : at + header.size]))
+            batch = bytes(records[at : at + header.size])
+            while coming and coming[-1].first_offset <= header.last_offset:
+                hidden.add(coming.pop().producer_id)
+            if header.is_control:
+                if decode_batch(batch)[0].key == _ABORT_KEY:
+                    hidden.discard(header.producer_id)
+            elif not (header.is_transactional and header.producer_id in hidden):
+                chunk.batches.append(batch)
             chunk.next = position.offset = header.next_offset
-        if chunk.batches:
+        if chunk.next != chunk.first:
             self._callbacks.fetched(chunk)
 
     def _failed(self, what: str, place: Place, result: Any) -> bool:  # noqa: ANN401  # None: no response
@@ -165,7 +191,7 @@ class KafkaConsumer(KafkaClient):
             if leader is None:
                 continue
             asked = ((at[0], ListOffsetsPartition(at[1], self.leader_epoch(at), timestamps[at])) for at in places)
-            request = ListOffsetsRequest(-1, 0, [ListOffsetsTopic(*each) for each in by_topic(asked)])
+            request = ListOffsetsRequest(-1, self._isolation, [ListOffsetsTopic(*each) for each in by_topic(asked)])
             response = await self.connection(leader).ask(request, MAX_WAIT_MS)
             if response is None:
                 self.refresh()

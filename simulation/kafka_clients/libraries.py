@@ -15,6 +15,7 @@ class Library(NamedTuple):
     one_batch_a_request: bool
     drains: bool  # after an error it waits for all batches of the partition; otherwise it repeats them one at a time
     awaits_leave: bool  # a member that closes waits for the response to its last request
+    raises_epochs: bool  # its transactions follow KIP-890 (V2)
 
 
 _REPEATED_BY_BOTH = frozenset(
@@ -32,17 +33,22 @@ _REPEATED_BY_BOTH = frozenset(
 LIBRARIES = {
     # The versions of an older release: without topic ids and without hints at the new leader.
     "librdkafka": Library(
-        {"Produce": 7, "Fetch": 11, "JoinGroup": 5, "SyncGroup": 3, "Heartbeat": 3},
+        {"Produce": 7, "Fetch": 11, "JoinGroup": 5, "SyncGroup": 3, "Heartbeat": 3}
+        | {"InitProducerId": 4, "AddPartitionsToTxn": 0, "AddOffsetsToTxn": 0, "TxnOffsetCommit": 3, "EndTxn": 1},
         _REPEATED_BY_BOTH,
         one_batch_a_request=True,
         drains=True,
         awaits_leave=False,
+        raises_epochs=False,
     ),
     "java": Library(
         {},
-        _REPEATED_BY_BOTH | {ErrorCode.CORRUPT_MESSAGE, ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.UNKNOWN_LEADER_EPOCH},
+        _REPEATED_BY_BOTH
+        | {ErrorCode.CORRUPT_MESSAGE, ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.UNKNOWN_LEADER_EPOCH}
+        | {ErrorCode.CONCURRENT_TRANSACTIONS},
         one_batch_a_request=False,
         drains=False,
         awaits_leave=True,
+        raises_epochs=True,
     ),
 }

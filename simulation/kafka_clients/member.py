@@ -186,6 +186,10 @@ class KafkaMember(KafkaConsumer):
             self.reconcile(self._target)
             self.nap.resolve()
 
+    def rewind(self) -> None:
+        """Read again from the committed offsets, as an application does after an abort."""
+        spawn(self._start_reading(sorted(self.positions)))
+
     async def _start_reading(self, places: list[Place]) -> None:
         """Ask for the committed offsets of new partitions, and read from there."""
         self._generation += 1
@@ -201,6 +205,10 @@ class KafkaMember(KafkaConsumer):
             [found] = response.groups
             if found.error_code:
                 self.give_up("OffsetFetch", found.error_code)
+            errors = [each.error_code for topic in found.topics for each in topic.partitions]
+            if ErrorCode.UNSTABLE_OFFSET_COMMIT in errors:
+                await self.sleep(BACKOFF_MS)
+                continue
             for topic in found.topics:
                 for each in topic.partitions:
                     place = (topic.name, each.partition_index)

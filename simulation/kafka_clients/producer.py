@@ -27,7 +27,7 @@ TIMESTAMP = Millis(0)
 """The time of all records. Clocks jump by years, and like Kafka a broker refuses records from its future."""
 
 
-class _Batch(msgspec.Struct, eq=False):
+class Batch(msgspec.Struct, eq=False):
     """A batch without an outcome."""
 
     place: Place
@@ -42,30 +42,33 @@ class _Batch(msgspec.Struct, eq=False):
 class KafkaProducer(KafkaClient):
     """Each `SendRecords` becomes one batch. After `Close` it closes its connections when it has sent everything."""
 
-    def __init__(self, setup: Setup, callbacks: ProducerCallbacks, acks: int) -> None:
+    def __init__(self, setup: Setup, callbacks: ProducerCallbacks | None, acks: int) -> None:
         super().__init__(setup)
-        self._callbacks = callbacks
+        self._callbacks = callbacks  # None: no application waits for acknowledgements
+        self._transactional_id: str | None = None
         self._acks = acks
         self._identity = (-1, -1)  # producer id and epoch
-        self._queues: dict[Place, list[_Batch]] = {}
+        self._queues: dict[Place, list[Batch]] = {}
         self._next: dict[Place, tuple[int, int]] = {}  # the number and the sequence of the next batch
         self._resting: set[Place] = set()  # partitions that wait after an error
         self._closing = False
 
     def on_start(self, ctx: Context) -> None:
         super().on_start(ctx)
-        if self._acks == -1:
+        if self._acks == -1 and self._transactional_id is None:
             spawn(self._get_id())
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
         if isinstance(message, SendRecords):
-            assert message.partition is not None, "the workloads choose the partitions"
-            place = (message.topic, message.partition)
-            number, sequence = self._next.get(place, (0, 0))
-            self._next[place] = (number + 1, sequence + len(message.records))
-            self._queues.setdefault(place, []).append(_Batch(place, message, number, sequence))
+            self._enqueue(message)
         self._closing = isinstance(message, Close)
         self.proceed()
+
+    def _enqueue(self, command: SendRecords) -> None:
+        place = (command.topic, command.partition)
+        number, sequence = self._next.get(place, (0, 0))
+        self._next[place] = (number + 1, sequence + len(command.records))
+        self._queues.setdefault(place, []).append(Batch(place, command, number, sequence))
 
     async def _get_id(self) -> None:
         while (response := await self.any_broker().ask(InitProducerIdRequest(None))) is None or response.error_code:
@@ -84,9 +87,9 @@ class KafkaProducer(KafkaClient):
             self._closing = False
             self.disconnect()
 
-    def _next_request(self) -> tuple[str, list[_Batch]] | None:
+    def _next_request(self) -> tuple[str, list[Batch]] | None:
         """Return a leader whose connection has room, and the batches for one request."""
-        ready: dict[str, list[_Batch]] = {}
+        ready: dict[str, list[Batch]] = {}
         for place, queue in self._queues.items():
             if queue and place not in self._resting and (leader := self.leader(place)):
                 batch = self._next_batch(queue, self.connections.get((leader, "")))
@@ -97,7 +100,7 @@ class KafkaProducer(KafkaClient):
         leader, batches = next(iter(ready.items()))
         return leader, [self.random.choice(batches)] if self.library.one_batch_a_request else batches
 
-    def _next_batch(self, queue: list[_Batch], leader: BrokerConnection | None) -> _Batch | None:
+    def _next_batch(self, queue: list[Batch], leader: BrokerConnection | None) -> Batch | None:
         # A broker recognises only the last five batches of a producer, and later ones may be acknowledged first.
         window = [batch for batch in queue[:IN_FLIGHT] if batch.number < queue[0].number + IN_FLIGHT]
         position = next((position for position, batch in enumerate(window) if batch.at is None), None)
@@ -111,13 +114,14 @@ class KafkaProducer(KafkaClient):
             waits = position > 0 and bool(batch.data)
         return None if waits else batch
 
-    async def _send(self, leader: str, batches: Sequence[_Batch]) -> None:
+    async def _send(self, leader: str, batches: Sequence[Batch]) -> None:
         connection = self.connection(leader)
         for batch in batches:
             batch.at, batch.oldest = connection, self._queues[batch.place][0] is batch
             batch.data = batch.data or self._encode(batch)
         topics = by_topic((batch.place[0], PartitionProduceData(batch.place[1], batch.data)) for batch in batches)
-        request = ProduceRequest(None, self._acks, self.setup.timeout_ms, [TopicProduceData(*each) for each in topics])
+        data = [TopicProduceData(*each) for each in topics]
+        request = ProduceRequest(self._transactional_id, self._acks, self.setup.timeout_ms, data)
         if self._acks == 0:
             if connection.tell(request).correlation == 1:
                 self.refresh()  # perhaps the last connection was closed because the leader has changed
@@ -136,7 +140,7 @@ class KafkaProducer(KafkaClient):
                 self._repeat(batch, result)
         self.proceed()
 
-    def _encode(self, batch: _Batch) -> bytes:
+    def _encode(self, batch: Batch) -> bytes:
         producer, epoch = self._identity
         return encode_batch(
             batch.command.records,
@@ -144,13 +148,15 @@ class KafkaProducer(KafkaClient):
             producer_id=producer,
             producer_epoch=epoch,
             base_sequence=batch.sequence if producer >= 0 else -1,
+            transactional=self._transactional_id is not None,
         )
 
-    def _written(self, batch: _Batch, offset: int) -> None:
+    def _written(self, batch: Batch, offset: int) -> None:
         self._queues[batch.place].remove(batch)
-        self._callbacks.acknowledged(batch.command.tokens, *batch.place, offset, TIMESTAMP)
+        if self._callbacks is not None:
+            self._callbacks.acknowledged(batch.command.tokens, *batch.place, offset, TIMESTAMP)
 
-    def _repeat(self, batch: _Batch, result: Any) -> None:  # noqa: ANN401  # None: the connection has ended
+    def _repeat(self, batch: Batch, result: Any) -> None:  # noqa: ANN401  # None: the connection has ended
         if result is not None:
             error = result.error_code
             after_a_gap = error == ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER and not batch.oldest

@@ -242,7 +242,8 @@ class ChangesWorkload(Workload):
             self.ask(self.chance.choice((*moves, *drains, self._elect, self._balance, self._alter, self._grow))())
 
     def _place(self) -> tuple[str, int]:
-        return self.chance.choice(self.run.workload.places())
+        others = [place for workload in self.run.workloads.values() for place in workload.movable()]
+        return self.chance.choice([*self.run.workload.places(), *others])
 
     def _move(self) -> Command:
         """Move one or more partitions to random brokers. Sometimes one of the brokers does not exist, so the request

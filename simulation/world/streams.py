@@ -100,6 +100,7 @@ class StreamEnd:
         self.receiver: Receiver | None = None  # None before the listener has accepted, and after the end
         self._under_way: deque[tuple[Micros, bytes | None]] = deque()  # to the peer, with the times of their arrival
         self._arrived: deque[bytes | None] = deque()  # from the peer
+        self.detour: Micros = 0  # how much longer the next pieces are on their way
         self._unread = 0  # bytes that this end has written and the peer has not read
         self._reading, self._writing, self._closed = True, True, False
         streams.open[self] = None
@@ -152,7 +153,7 @@ class StreamEnd:
     def send(self, piece: bytes | None) -> None:
         """Put a piece on its way."""
         world, rates, chance = self._world, self._streams.rates, self._streams.chance
-        delay = world.network.stream_delay(self.host.name, self.peer.host.name, len(piece or b""))
+        delay = world.network.stream_delay(self.host.name, self.peer.host.name, len(piece or b"")) + self.detour
         if rates.stall and chance.random() < rates.stall:
             delay += chance.randrange(rates.stall_us)
         self._under_way.append((world.now + delay, piece))
