@@ -23,7 +23,7 @@ DEDUPE_BUFFER = "log.cleaner.dedupe.buffer.size"
 PRODUCER_EXPIRATION = "producer.id.expiration.ms"
 RETENTION_CHECK = "log.retention.check.interval.ms"
 DELETE_TOPICS = "delete.topic.enable"
-MAX_TRANSACTION_TIMEOUT = "transaction.max.timeout.ms"
+TRANSACTION_TIMEOUT_BOUND = "transaction.max.timeout.ms"
 TRANSACTIONAL_ID_EXPIRATION = "transactional.id.expiration.ms"
 
 LIKE_KAFKA = "like.kafka"

@@ -33,7 +33,7 @@ from .state import DECIDED, Transactions
 LAST_EPOCH = 32_766
 """The highest epoch of a client. The next one is kept for the markers that fence it."""
 
-MAX_ID_CHARS = 1_000
+MAX_ID_CHARS = 1_000  # the ids of Kafka Streams and Flink have about a hundred, and each stays in memory for a week
 MAX_PARTICIPANTS = 100_000  # partitions and groups in one transaction
 DELETED_AT_ONCE = 1_000  # keys in one batch, when an id expires
 

@@ -16,7 +16,7 @@ from .records import Transaction
 from .state import Participants
 
 FIRST_RETRY_MS = 100
-LONGEST_RETRY_MS = 400
+LONGEST_RETRY_MS = 400  # readers wait for a marker, also after its partition was without a leader for long
 
 _GROUP_BITS = 20  # the low bits of a request id; enough for `MAX_PARTICIPANTS`
 

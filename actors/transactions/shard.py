@@ -28,7 +28,7 @@ from ..messages.transactions import (
     TransactionsListed,
     TransactionState,
 )
-from ..metadata.broker_configs import MAX_TRANSACTION_TIMEOUT, TRANSACTIONAL_ID_EXPIRATION
+from ..metadata.broker_configs import TRANSACTION_TIMEOUT_BOUND, TRANSACTIONAL_ID_EXPIRATION
 from ..metadata.follower import MetadataFollower
 from ..time_keeper import TimeChange
 from .decisions import Decider, Decision, Request, Situation
@@ -57,7 +57,7 @@ class TransactionShard(Shard):
         self._partitions = partitions
         self._metadata = metadata
         self._last_epoch = last_epoch
-        self._max_timeout_ms = int(metadata.image.broker_config(MAX_TRANSACTION_TIMEOUT))
+        self._max_timeout_ms = int(metadata.image.broker_config(TRANSACTION_TIMEOUT_BOUND))
         self._expiration_ms = int(metadata.image.broker_config(TRANSACTIONAL_ID_EXPIRATION))
         self._markers = MarkerChannel(term.leader_epoch)
         self._uncommitted: deque[tuple[int, str]] = deque()  # decisions, by the end of their record

@@ -27,7 +27,7 @@ RETRY_MS = 100
 PATIENCE_MS = 3_000
 """How long a batch waits for the coordinator. Then it gets NOT_ENOUGH_REPLICAS, after which every client repeats it."""
 
-MAX_WAITING_BYTES = 64 << 20
+MAX_WAITING_BYTES = 64 << 20  # of all batches that wait at one broker; their producers repeat further ones
 _OVERHEAD_BYTES = 1_000  # of a batch that waits
 
 _FINAL = {

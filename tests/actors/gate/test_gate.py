@@ -47,8 +47,8 @@ def test_each_message_of_clients_has_a_rule_and_an_example_and_no_other_has_a_ru
 def test_a_stranger_changes_nothing_and_learns_no_name(cluster, caller):
     before = cluster.state()
     for request, needs in requests(cluster.orders):
-        answers = cluster.send(request, caller, 5, ("broker", "controller", "groups", "gateway"))
-        for name in ("orders", "billing", cluster.orders.topic):
+        answers = cluster.send(request, caller, 5, ("broker", "controller", "groups", "transactions", "gateway"))
+        for name in ("orders", "billing", "payments", cluster.orders.topic):
             assert name in repr(request) or name not in repr(answers), (request, answers)
         assert needs == [] or isinstance(request, FetchEvents) or is_refused(answers), request
     cluster.run(500)

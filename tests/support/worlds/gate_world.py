@@ -1,6 +1,7 @@
 """Three simulated nodes with the gate for native messages, and an example of each request of clients.
 
-The cluster has the topic `orders` with records, the group `billing` with an offset, and the user ann without ACLs.
+The cluster has the topic `orders` with records, the group `billing` with an offset, the transactional id `payments`,
+and the user ann without ACLs.
 """
 
 from itertools import count
@@ -11,7 +12,7 @@ from barnabas.actors.access_refusals import AccessRefusals
 from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.gate.gate import Caller, NativeGate
 from barnabas.actors.kernel import Incarnation, Payload
-from barnabas.actors.messages import admin, classic_groups, group_admin, offsets, security
+from barnabas.actors.messages import admin, classic_groups, group_admin, offsets, security, transactions
 from barnabas.actors.messages.acls import AclFilter, Operation, ResourceType
 from barnabas.actors.messages.consume import Consume, ConsumePartition, FindOffsets, OffsetQuery
 from barnabas.actors.messages.coordinators import CoordinatorKind, FindCoordinator
@@ -28,6 +29,7 @@ from barnabas.actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER,
 from barnabas.actors.quota_meter import QuotaMeter
 from barnabas.client import acls_for
 from barnabas.storage.records.batch import Record, encode_batch
+from barnabas.storage.records.markers import TRANSACTIONAL_IDS
 from support.worlds.cluster_world import NODES, Cluster
 
 ANN, ROOT = Caller("a" * 40, "10.0.0.1"), Caller("r" * 40, "10.0.0.2")
@@ -50,6 +52,9 @@ class Guarded(Cluster):
         self.change(security.AlterUser(0, ME, "ann", key=ANN.key), security.AlterUser(0, ME, "root", key=ROOT.key))
         self.send(FindCoordinator(0, CoordinatorKind.GROUP, ["billing"]), ROOT, 1_000)
         self.send(offsets.CommitOffsets(0, "billing", -1, "", -1, [offsets.NewOffset(self.orders, 1)]), ROOT)
+        self.send(FindCoordinator(0, CoordinatorKind.TRANSACTION, ["payments"]), ROOT, 500)
+        self.send(transactions.InitTransactions(0, "payments", 60_000), ROOT)
+        assert "payments" in repr(self.send(transactions.ListTransactions(0), ROOT))
         assert "billing" in repr(self.send(group_admin.ListGroups(0), ROOT))
 
     @property
@@ -78,6 +83,8 @@ class Guarded(Cluster):
     def deliver(self, message, caller, actors=None, sender="c/c"):
         """Give a message to its usual actor on every node. None as caller: it has the cluster's key."""
         usual = "groups" if isinstance(message, GroupRequest | group_admin.ListGroups) else "broker"
+        if isinstance(message, transactions.TransactionRequest | transactions.ListTransactions):
+            usual = "transactions"
         for name in NODES:
             for actor in actors or ["controller" if isinstance(message, admin.AdminRequest) else usual]:
                 host, envelope = self.world.hosts[name], Envelope(VERSION, sender, ME, actor, Incarnation(0), message)
@@ -98,6 +105,10 @@ def requests(orders):
     batch = ProduceBatch(orders, -1, Payload(encode_batch([Record(None, b"v")])))
     topic, group, cluster = {"topic": "orders"}, {"group": "billing"}, {"cluster": True}
     of_group, rate = (0, "billing", -1), {"producer_byte_rate": 1.0}
+    of_id, writes = (0, "payments", TRANSACTIONAL_IDS[0], 0), ("write", {"transactional_id": "payments"})
+    in_transaction = transactions.CommitOffsetsInTransaction(
+        *of_group, *of_id[1:], "", -1, [offsets.NewOffset(orders, 2)]
+    )
     return [
         (Produce(0, 1, 1_000, [batch]), [("write", topic)]),
         (GiveProducerId(0), [("write", topic)]),
@@ -146,6 +157,15 @@ def requests(orders):
         (classic_groups.SyncGroup(*of_group, "m", 1), [("read", group)]),
         (classic_groups.ClassicHeartbeat(*of_group, "m", 1), [("read", group)]),
         (classic_groups.LeaveGroup(*of_group, []), [("read", group)]),
+        (Produce(0, 1, 1_000, [batch], transactional_id="payments"), [writes, ("write", topic)]),
+        (transactions.InitTransactions(0, "payments", 60_000), [writes]),
+        (transactions.AddToTransaction(*of_id, [orders], ["billing"]), [writes, ("write", topic), ("read", group)]),
+        (in_transaction, [writes, ("read", group), ("read", topic)]),
+        (transactions.EndTransaction(*of_id, True), [writes]),
+        (transactions.AbortTransaction(0, "payments"), [writes]),
+        (transactions.DescribeTransaction(0, "payments"), [("describe", writes[1])]),
+        (transactions.ListTransactions(0), []),
+        (transactions.AbortInPartitions(0, 1, 0, 0, [orders]), [("alter", cluster)]),
         (admin.DeleteTopic(0, ME, "new"), [("delete", {"topic": "new"})]),
         (admin.DeleteTopic(0, ME, "", orders.topic), None),
         (admin.DeleteTopics(0, ME, [orders.topic]), [("delete", topic)]),
