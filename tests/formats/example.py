@@ -6,6 +6,7 @@ Everything here goes through public commands and clients, because each released 
 from __future__ import annotations
 
 import base64
+import json
 import random
 import re
 import socket
@@ -22,6 +23,8 @@ from support.real_clusters import Home
 DATA = "barnabas-data"
 """The data directory within an archive: where `barnabas` looks for a cluster by itself."""
 
+MOVED = "run/moved.json"  # nodes connect to the new address in place of each old one in this file
+
 _LOOPBACK_PORT = re.compile(r"(?<=127\.0\.0\.1:)[1-9]\d*")
 
 
@@ -35,6 +38,10 @@ def unpack(archive: Path, home: Home) -> Path:
     ports = sorted(set(_LOOPBACK_PORT.findall(text)))
     chosen = dict(zip(ports, free_ports(len(ports)), strict=True))
     runtime.write_text(_LOOPBACK_PORT.sub(lambda found: str(chosen[found[0]]), text), "utf-8")
+    # The metadata names the old ports until the brokers have registered again, and another test may listen there.
+    (data / MOVED).parent.mkdir(exist_ok=True)
+    moved = {f"tcp://127.0.0.1:{old}": f"tcp://127.0.0.1:{new}" for old, new in chosen.items()}
+    (data / MOVED).write_text(json.dumps(moved), "utf-8")
     return data
 
 
