@@ -7,6 +7,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from ...actors.metadata.authorizer import AUTHORIZER
 from ...client.user_text import expand_home
 from ...transport.pem import is_pem_text
 from .addresses import parse_address
@@ -87,7 +88,7 @@ def complete_table(table: object, host: str) -> None:
 def open_port_warning(config: ClusterConfig) -> str | None:
     """Return a sentence if the cluster protects its Kafka ports but not its native ports."""
     protected = any(listener.protocol != "PLAINTEXT" for node in config.nodes for listener in node.listeners)
-    if config.cluster.secure or not (protected or config.broker.given.get("authorizer.class.name")):
+    if config.cluster.secure or not (protected or config.broker.given.get(AUTHORIZER)):
         return None
     return (
         "TLS, logins and ACLs apply only to Kafka clients here: the native port of each node stays open, and its "
