@@ -509,4 +509,116 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "return self._broker in (*state.isr, *state.elr)",
         ),
     ),
+    "markers-before-decision": (
+        Change(
+            "actors.transactions.shard",
+            "self._uncommitted.append((self.log.end, name))",
+            "self._send_markers(name, ctx)",
+        ),
+    ),
+    "late-marker-is-written": (
+        Change(
+            "actors.broker.transactions.markers",
+            "if state is not None and state.number >= request.number:",
+            "if state is not None and state.epoch > epoch:",
+        ),
+    ),
+    "answer-to-earlier-marker": (
+        Change(
+            "actors.transactions.marker_channel",
+            "request = ctx.random.getrandbits(62 - _GROUP_BITS) << _GROUP_BITS",
+            "request = partition_of(name, 1 << 30) << _GROUP_BITS",
+        ),
+    ),
+    "markers-lost-in-failover": (
+        Change(
+            "actors.transactions.shard",
+            "                self.ending += 1\n                self._send_markers(name, ctx)\n",
+            "                self.ending += 1\n",
+        ),
+    ),
+    "completion-is-not-repeated": (
+        Change(
+            "actors.transactions.shard",
+            "                self._markers.finish_later(name, self.transactions.by_id[name], ctx)\n",
+            "",
+        ),
+    ),
+    "timeout-keeps-epoch": (
+        Change(
+            "actors.transactions.decisions",
+            '        return self._abort(one, one.producer, f"it was open for longer than its timeout of {one.timeout_ms} ms")\n',
+            "        return Decision([self._entry(replace(one, state=State.PREPARE_ABORT, in_markers=one.producer))])\n",
+        ),
+    ),
+    "unverified-batches": (
+        Change(
+            "actors.broker.transactions.verifications",
+            "        ending = self._ending\n",
+            "        if not request.adds_partitions:\n            return True\n        ending = self._ending\n",
+        ),
+    ),
+    "marker-overtakes-verification": (
+        Change(
+            "actors.broker.transactions.verifications",
+            "if state.number >= number:",
+            "if state.number >= number + (1 << 62):",
+        ),
+    ),
+    "transactions-share-epoch": (
+        Change(
+            "actors.transactions.decisions",
+            "self._with_raised_epoch(decided, asker) if request.raises_epoch else decided",
+            "decided",
+        ),
+    ),
+    "zombie-recovers": (
+        Change(
+            "actors.transactions.decisions",
+            "if not repeated and asker not in (NOBODY, one.producer):",
+            "if not repeated and asker.epoch > one.producer.epoch:",
+        ),
+    ),
+    "repeated-end-is-refused": (
+        Change(
+            "actors.transactions.decisions",
+            "if one.state in (_COMMITTED if request.commit else _ABORTED):",
+            "if one.state is (_COMMITTED if request.commit else _ABORTED)[0]:",
+        ),
+    ),
+    "transactions-while-loading": (
+        Change("actors.transactions.coordinator", "if not shard.log.loaded or ctx.levels", "if ctx.levels"),
+    ),
+    "short-abort-index": (
+        Change(
+            "storage.log.recovery",
+            "complete = states.last_abort < max(self.aborts.saved_to, self.log_start)",
+            "complete = True",
+        ),
+        Change("storage.log.log", "        try:\n            self.save_aborts()\n", "        try:\n"),
+    ),
+    "stable-before-marker-commits": (
+        Change(
+            "storage.log.producer_state",
+            "return min(hw, markers[0][1] if markers else self._oldest(hw))",
+            "return min(hw, self._oldest(hw))",
+        ),
+    ),
+    "aborted-keys-replace": (Change("storage.compaction.jobs", " and header not in self.aborted", ""),),
+    "clean-open-transactions": (
+        Change("actors.broker.cleaner", "limit = min(limit, log.last_stable(hw))", "limit = min(limit, hw)"),
+    ),
+    "marker-goes-before-records": (
+        Change("storage.compaction.jobs", "                    needed = needed or header.producer_id in opened\n", ""),
+    ),
+    "unstable-offsets": (
+        Change(
+            "actors.groups.offsets",
+            "if partition in unstable:",
+            "if partition in unstable and not request.require_stable:",
+        ),
+    ),
+    "former-member-commits": (
+        Change("actors.groups.transactional_offsets", "        self._check_member(group, request)\n", ""),
+    ),
 }

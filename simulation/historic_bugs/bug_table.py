@@ -32,6 +32,11 @@ class Bug(msgspec.Struct, frozen=True):
     scenario: Callable[[Any], None] | None = None  # triggers the bug; None: only random seeds find it
     stages: Callable[[int], ScenarioStage] = ScenarioStage  # creates the cluster for the scenario from a seed
     rare: bool = False  # random seeds find it too seldom, so `simulate --bugs` plays its scenario
+    transactions: bool = False  # the search uses seeds with the workload `transactions`
+
+
+def _of_transactions(name: str, row: int, history: str, what: str, *invariants: str) -> Bug:
+    return Bug(name, row, history, what, invariants, transactions=True)
 
 
 BUGS = (
@@ -234,5 +239,81 @@ BUGS = (
     Bug(
         "hold-back-for-ever", 0, "Barnabas, commit 98be0c9", "the guard against overtaking waits for a written batch",
         ("L5",), kafka.a_new_leader_remembers_a_refusal, kafka.KafkaStage, rare=True,
+    ),
+    _of_transactions(
+        "markers-before-decision", 39, "redpanda#6018",
+        "markers leave before their decision is committed", "T2",
+    ),
+    _of_transactions(
+        "late-marker-is-written", 37, "KAFKA-10080",
+        "a repeated marker is written again, and ends the next transaction", "T5", "T1",
+    ),
+    _of_transactions(
+        "answer-to-earlier-marker", 37, "KAFKA-16352",
+        "the answer to an earlier marker counts for the next transaction", "T1", "T3", "T5",
+    ),
+    _of_transactions(
+        "markers-lost-in-failover", 37, "KAFKA-9777",
+        "a new coordinator sends no markers for earlier decisions", "T7", "T8",
+    ),
+    _of_transactions(
+        "completion-is-not-repeated", 0, "KAFKA-5351",
+        "a refused write leaves a transaction ending for ever", "T8",
+    ),
+    _of_transactions(
+        "timeout-keeps-epoch", 38, "KAFKA-6119",
+        "a producer goes on after its timeout, and commits half a transaction", "T1", "T3", "K2",
+    ),
+    _of_transactions(
+        "unverified-batches", 36, "KAFKA-14402, KAFKA-14561",
+        "a late batch opens a transaction that no coordinator knows", "T3", "T5",
+    ),
+    _of_transactions(
+        "marker-overtakes-verification", 36, "KIP-890",
+        "a batch is written although its transaction has just ended", "T3", "T5",
+    ),
+    _of_transactions(
+        "transactions-share-epoch", 36, "KIP-890, Jepsen",
+        "under V2 a late EndTxn or batch reaches the next transaction", "T3",
+    ),
+    _of_transactions(
+        "zombie-recovers", 38, "KIP-360",
+        "a fenced producer gets a new epoch, and fences its successor", "T4",
+    ),
+    _of_transactions(
+        "repeated-end-is-refused", 0, "Jepsen",
+        "a repeated EndTxn is refused although it has succeeded", "T10",
+    ),
+    _of_transactions(
+        "transactions-while-loading", 0, "KAFKA-5600",
+        "a coordinator answers before it has read its log", "T6", "T4", "T2",
+    ),
+    _of_transactions(
+        "short-abort-index", 34, "KAFKA-7866",
+        "the index of aborts is short, and readers get aborted records", "READ",
+    ),
+    _of_transactions(
+        "stable-before-marker-commits", 0, "KIP-98",
+        "the last stable offset passes a marker that is not committed", "LSO", "READ",
+    ),
+    _of_transactions(
+        "aborted-keys-replace", 0, "KIP-98",
+        "the cleaner lets an aborted record replace a committed one", "READ",
+    ),
+    _of_transactions(
+        "clean-open-transactions", 0, "KIP-98",
+        "the cleaner compacts above the last stable offset", "READ",
+    ),
+    _of_transactions(
+        "marker-goes-before-records", 0, "KIP-98",
+        "the cleaner removes a marker whose records are still there", "READ", "LSO",
+    ),
+    _of_transactions(
+        "unstable-offsets", 0, "KIP-447",
+        "a new owner gets offsets that an open transaction will change", "T9",
+    ),
+    _of_transactions(
+        "former-member-commits", 0, "KIP-447",
+        "a member that has lost its partitions commits in a transaction", "T9",
     ),
 )  # fmt: skip

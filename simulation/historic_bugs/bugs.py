@@ -2,7 +2,8 @@
 
 A checker that has never failed proves nothing. `bug_table` describes each bug, and `bug_sources` has its source code.
 `hunt` searches for one bug: it runs seeds until one of them violates an invariant with the bug, but not without it. All
-searches use the same options. Most bugs also have a directed scenario, which triggers the bug quickly.
+searches use the same options, but only those for bugs of transactions have transactions. Most bugs also have a
+directed scenario, which triggers the bug quickly.
 
 `sweep` searches for many bugs with the same seed. It first runs the seed without any bug, and notes which of the
 changed statements are executed. A bug whose statements are not executed cannot change the run, so this run is skipped.
@@ -41,13 +42,16 @@ FIGURES: dict[str, Settings] = {
         "retention_bytes": -1,
     },
     "expiring": {"segment_bytes": 500, "retention_bytes": 0, "value_bytes": 100, "every_ms": 30},
+    "transactions": {"every_us": 150_000, "writers": 2, "timeout_ms": 700, "delete_retention_ms": 0},
 }
 """Fixed settings of workloads. Random settings would make some necessary conditions rare: here members commit often,
 and cleaners never wait.
 """
 
 HUNTING = Options(intense=True, converge_s=20.0, figures=FIGURES)
-"""The options of all searches. Many short runs of small clusters find more bugs than a few long runs."""
+"""The options of searches. Many short runs of small clusters find more bugs than a few long runs."""
+
+HUNTING_TRANSACTIONS = replace(HUNTING, workloads=("transactions",))
 
 PERFORMANCES = 5
 """How often a scenario is played, each time with other sizes and delays. Some bugs only appear with certain batch
@@ -88,17 +92,25 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
     """Run a seed without any bug, and then once with each of these bugs. If the run without bugs fails, no bug counts
     as found.
     """
-    with reached({name: BUG_SOURCES[name] for name in names}) as concerned:
-        clean = simulate(seed, SECONDS, HUNTING)
-    simulated_s, found = clean.simulated_s, {}
-    for name in names if clean.ok else ():
-        if name in concerned:
+    simulated_s, found = 0.0, {}
+    for options in (HUNTING, HUNTING_TRANSACTIONS):
+        sought = [name for name in names if _options(named(name)) is options]
+        if not sought:
+            continue
+        with reached({name: BUG_SOURCES[name] for name in sought}) as concerned:
+            clean = simulate(seed, SECONDS, options)
+        simulated_s += clean.simulated_s
+        for name in [name for name in sought if clean.ok and name in concerned]:
             with injected(name):
-                report = simulate(seed, SECONDS, HUNTING)
+                report = simulate(seed, SECONDS, options)
             simulated_s += report.simulated_s
             if not report.ok:
                 found[name] = _blamed(report, name)
     return Sweep(seed, found, simulated_s)
+
+
+def _options(bug: Bug | None) -> Options:
+    return HUNTING_TRANSACTIONS if bug is not None and bug.transactions else HUNTING
 
 
 def _blamed(report: Report, name: str) -> Report:
@@ -113,8 +125,8 @@ def hunt(bug: Bug, seeds: int = SEEDS, first: int = 1) -> Hunt:
     for number in range(1, seeds + 1):
         seed = first + number - 1
         with injected(bug.name):
-            report = simulate(seed, SECONDS, HUNTING)
-        found = not report.ok and simulate(seed, SECONDS, HUNTING).ok
+            report = simulate(seed, SECONDS, _options(bug))
+        found = not report.ok and simulate(seed, SECONDS, _options(bug)).ok
         if found or number == seeds:
             return Hunt(bug, number, found, _blamed(report, bug.name))
     raise AssertionError("at least one seed is run")
