@@ -265,14 +265,14 @@ def run_speed(arguments: argparse.Namespace) -> int:
 
 
 def run_kafka(arguments: argparse.Namespace) -> int:
-    _need_confluent_kafka()
+    need_confluent_kafka()
     from ..bench.kafka_clients import run
 
     return run(arguments)
 
 
 def run_versus(arguments: argparse.Namespace) -> int:
-    _need_confluent_kafka()
+    need_confluent_kafka()
     from ..bench.versus import run
     from .common.ending_signals import interrupt_on_ending_signals
 
@@ -281,13 +281,13 @@ def run_versus(arguments: argparse.Namespace) -> int:
 
 
 def run_secure(arguments: argparse.Namespace) -> int:
-    _need_confluent_kafka()
+    need_confluent_kafka()
     from ..bench.secure import run
 
     return run(arguments)
 
 
-def _need_confluent_kafka() -> None:
+def need_confluent_kafka() -> None:
     from importlib.util import find_spec
 
     from ..client.errors import BarnabasError

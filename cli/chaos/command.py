@@ -26,8 +26,8 @@ EXAMPLES = """
     barnabas chaos run random --seconds 120 --seed 7 --json    random faults, the same ones for each seed
 """
 NOTES = """A target is a node's id, leader:TOPIC/PARTITION, follower:TOPIC/PARTITION (in sync), replica:TOPIC/PARTITION
-(any replica that is not the leader), coordinator:GROUP, controller, broker (one that is not a controller), producer,
-consumer, registry or random."""
+(any replica that is not the leader), coordinator:GROUP, transaction:ID (its coordinator), controller, broker (one that
+is not a controller), producer, consumer, registry or random."""
 
 VERBS = {
     "kill": "kill a node (kill -9)",
@@ -229,11 +229,14 @@ def run_list(arguments: argparse.Namespace) -> int:
 def run_scenario(arguments: argparse.Namespace) -> int:
     import secrets
 
+    from ..bench import need_confluent_kafka
     from ..common.output import as_json
     from .run import new_directory, run
     from .scenario import load
 
     scenario = load(arguments.scenario)
+    if scenario.pipeline.count:
+        need_confluent_kafka()
     if arguments.seconds is not None:
         scenario = scenario.lasting(arguments.seconds)
     seed = secrets.randbelow(1_000_000) if arguments.seed is None else arguments.seed

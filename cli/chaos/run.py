@@ -12,6 +12,7 @@ import re
 import shutil
 import time
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
 import msgspec
@@ -24,11 +25,12 @@ from ...cluster.directory.layout import LOG_FILE, ClusterRefused
 from ...cluster.directory.process_usage import ProcessUsages
 from ...cluster.directory.rotating_log import OLD_LOG_FILES
 from ...cluster.faults.injector import FaultInjector
+from ...simulation.history import Op
 from ..verify import examine
 from .fault_runner import FaultRunner
 from .members import Members
 from .plan import plan
-from .scenario import TOPIC, Scenario
+from .scenario import PIPELINE_TOPIC, TOPIC, Scenario
 from .verdict import Evidence, RunVerdict, judge
 from .workload import ClientWorkload, OperationLog, now_us
 
@@ -42,8 +44,8 @@ def run(
     """Run the scenario. Raises ClusterRefused if it cannot start."""
     directory.mkdir(parents=True, exist_ok=False)
     data = directory / "data"
-    with Cluster(config=scenario.cluster_config(), data=data) as cluster:
-        evidence = _Run(scenario, seed, directory, cluster, say).go()
+    with Cluster(config=scenario.cluster_config(), data=data) as cluster, ExitStack() as stack:
+        evidence = _Run(scenario, seed, directory, cluster, say).go(stack)
     if evidence.finished:
         _, _, findings = examine(data)
         evidence.findings = [f"{node}: {finding.sentence}" if node else finding.sentence for node, finding in findings]
@@ -76,13 +78,21 @@ class _Run:
     def _restart(self, nodes: Sequence[int]) -> None:
         self.cluster.restart(*nodes)
 
-    def go(self) -> Evidence:
+    def go(self, stack: ExitStack) -> Evidence:
+        """`stack` ends the pipeline."""
         scenario, timeline, part = self.scenario, self.scenario.timeline, self.scenario.workload
         load = os.getloadavg()[0]
         configs = {"min.insync.replicas": str(part.min_insync), "durability": part.durability}
         replication = min(part.replication, len(self.cluster.formatted.config.brokers))
         self.cluster.create_topic(TOPIC, part.partitions, replication, configs)
         self.cluster.await_isr(TOPIC)
+        pipeline = None
+        if scenario.pipeline.count:
+            from .pipeline import Pipeline
+
+            self.cluster.create_topic(PIPELINE_TOPIC, part.partitions, replication, configs)
+            settings = self.cluster.client_config("confluent-kafka")
+            pipeline = stack.enter_context(Pipeline(settings, scenario, self.directory / "pipeline", self.seed))
         workload = ClientWorkload(self.cluster.access, part, self.record, self.seed)
         planned = plan(scenario, self.seed, self.injector.nodes)
         self._say(f"{len(self.injector.nodes)} nodes, {part.rate} records a second, {len(planned)} faults planned")
@@ -103,7 +113,8 @@ class _Run:
                 impact = now_us()
                 self._say("faults begin")
                 members.churn()
-                striker.carry_out(planned, time.monotonic(), timeline.impact)
+                with nullcontext() if pipeline is None else pipeline.killing():
+                    striker.carry_out(planned, time.monotonic(), timeline.impact)
                 end = now_us()
                 left, converged = self._heal(admin)
                 members.calm()
@@ -117,6 +128,7 @@ class _Run:
                 striker.write()
         self._say("reading all records to the end")
         read = self._read(workload)
+        copied = None if pipeline is None else pipeline.finish(_inputs(self.record.ops))
         after = self.figures.sample()
         seen, shared = members.ops()
         self.record.add(*seen)
@@ -141,6 +153,7 @@ class _Run:
             before=before,
             after=after,
             load=(load, os.getloadavg()[0]),
+            pipeline=copied,
         )
 
     def _heal(self, admin: Admin) -> tuple[list[str], float | None]:
@@ -183,6 +196,12 @@ class _Run:
                 lines = path.read_text("utf-8", "replace").splitlines() if path.exists() else []
                 found += [f"node {node.id}: {line}" for line in lines if TROUBLE.search(line)]
         return found
+
+
+def _inputs(ops: Sequence[Op]) -> set[tuple[int, int]]:
+    """Return the partitions and offsets of the records that the final reader got."""
+    polls = (op for op in ops if op.kind == "poll" and op.final)
+    return {(int(op.key.rpartition("-")[2]), offset) for op in polls for offset, _ in op.read}
 
 
 def _elect(admin: Admin, topic: str, index: int, node: int) -> str:

@@ -28,6 +28,7 @@ from .targets import FaultTarget, parse
 
 TOPIC = "chaos"
 GROUP = "chaos"
+PIPELINE_TOPIC, PIPELINE_GROUP = "chaos-output", "chaos-pipeline"
 EVERYBODY = "all"  # a target that means all nodes at once, only for `kill`
 SCENARIOS = CONFIGS / "chaos"
 
@@ -66,6 +67,14 @@ class MembersPart(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     killed_every: Seconds = 0.0  # how often a member is killed (kill -9) and replaced; 0: never
     changed_every: Seconds = 0.0  # how often a member leaves normally or a new one joins; 0: never
     settle_s: Seconds = 15.0  # limit for the group to become stable after the faults
+
+
+class PipelinePart(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """[pipeline]: applications that copy `chaos` in transactions, each in its own process, with confluent-kafka."""
+
+    count: Annotated[int, Meta(ge=0, le=50)] = 0
+    killed_every: Seconds = 0.0  # how often one is killed (kill -9) and started again; 0: never
+    aborts: Annotated[float, Meta(ge=0, le=0.9)] = 0.0  # the share of transactions that they abort on purpose
 
 
 class TimelinePart(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -136,6 +145,7 @@ class Scenario(msgspec.Struct, frozen=True, forbid_unknown_fields=True, rename={
     faults: list[ScenarioFault] = field(default_factory=list)
     random: RandomPart | None = None
     checks: ChecksPart = ChecksPart()
+    pipeline: PipelinePart = PipelinePart()
 
     @property
     def verbs(self) -> set[str]:
@@ -198,7 +208,8 @@ def _problem(scenario: Scenario) -> str:
     if members.killed_every and members.changed_every:
         return "[members] has `killed_every` and `changed_every`, expected one of them"
     churn = members.count and (members.killed_every or members.changed_every)
-    if not (scenario.faults or scenario.random is not None or churn):
+    kills = scenario.pipeline.count and scenario.pipeline.killed_every
+    if not (scenario.faults or scenario.random is not None or churn or kills):
         return "there is no [[fault]], no [random] and no [members] that come and go, so nothing would be done"
     for number, fault in enumerate(scenario.faults, 1):
         if not fault.target and fault.do != "split":

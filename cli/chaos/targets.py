@@ -3,7 +3,7 @@
     2                    node 2                          controller         the node of the active controller
     leader:orders/0      the leader of the partition     follower:orders/0  an in-sync follower
     replica:orders/0     any replica except the leader   broker             a node without a controller
-    coordinator:billing  the coordinator of the group
+    coordinator:billing  the coordinator of the group         transaction:pay-1  the coordinator of the transactional id
     producer, consumer   one of the cluster file         registry           the schema registry
     random               any running broker or controller
 
@@ -18,7 +18,7 @@ from random import Random
 from typing import NamedTuple
 
 from ...actors.messages.describe_cluster import Described
-from ...actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
+from ...actors.metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS, partition_of
 from ...client import Admin
 from ...client.errors import BarnabasError
 from ...cluster.directory.layout import ClusterRefused, local_node
@@ -27,10 +27,11 @@ from ..common.arguments import WrongUsage
 from ..common.partition_arguments import place
 
 KINDS = (
-    "leader:, follower: or replica:TOPIC/PARTITION, coordinator:GROUP, controller, broker, producer, consumer, "
-    "registry or random"
+    "leader:, follower: or replica:TOPIC/PARTITION, coordinator:GROUP, transaction:ID, controller, broker, producer, "
+    "consumer, registry or random"
 )
 EXPECTED = f"expected a node's id, {KINDS}"
+_COORDINATED = {"coordinator": GROUP_OFFSETS, "transaction": TRANSACTIONS}
 PATIENCE = 10.0  # seconds to wait for the election of a leader
 
 
@@ -41,7 +42,7 @@ class FaultTarget(NamedTuple):
     node: int = 0
     topic: str = ""
     partition: int = 0
-    group: str = ""
+    group: str = ""  # or the transactional id
 
 
 def parse(text: str) -> FaultTarget | str:
@@ -51,7 +52,7 @@ def parse(text: str) -> FaultTarget | str:
     if text in ("controller", "broker", "producer", "consumer", "registry", "random"):
         return FaultTarget(text)
     kind, _, rest = text.partition(":")
-    if kind == "coordinator" and rest:
+    if kind in _COORDINATED and rest:
         return FaultTarget(kind, group=rest)
     if kind in ("leader", "follower", "replica"):
         with suppress(WrongUsage):
@@ -94,11 +95,11 @@ def _fitting(target: FaultTarget, admin: Admin) -> list[int]:
         return []
     if target.kind == "controller":
         return [description.controller]
-    if target.kind == "coordinator":
-        logs = [topic for topic in description.topics if topic.name == GROUP_OFFSETS]
+    if target.kind in _COORDINATED:
+        logs = [topic for topic in description.topics if topic.name == _COORDINATED[target.kind]]
         if not logs:
-            return []  # the group has no coordinator, because no client has asked for one
-        target = FaultTarget("leader", 0, GROUP_OFFSETS, partition_of(target.group, len(logs[0].partitions)))
+            return []  # there is no coordinator, because no client has asked for one
+        target = FaultTarget("leader", 0, logs[0].name, partition_of(target.group, len(logs[0].partitions)))
     return _of_partition(target, description)
 
 
@@ -115,4 +116,5 @@ def _of_partition(target: FaultTarget, description: Described) -> list[int]:
 
 def _words(target: FaultTarget) -> str:
     where = f" of {target.topic}/{target.partition}" if target.topic else f" of {target.group}" if target.group else ""
-    return f"{'active controller' if target.kind == 'controller' else target.kind}{where}"
+    role = {"controller": "active controller", "transaction": "transaction coordinator"}.get(target.kind, target.kind)
+    return f"{role}{where}"

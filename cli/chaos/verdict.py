@@ -18,6 +18,7 @@ from ...cluster.directory.process_usage import DEAD, ProcessUsage
 from ...simulation.analysis import Anomaly, analyse
 from ...simulation.history import Op
 from .fault_runner import InjectedFault
+from .pipeline_verdict import PipelineEvidence, judge_pipeline
 from .scenario import Scenario
 
 LEASE_US = 3_000_000  # an isolated leader may report an old end for as long as its lease lasts, and a little longer
@@ -103,6 +104,7 @@ class Evidence(msgspec.Struct):
     after: Mapping[int, ProcessUsage]
     finished: bool = True
     load: tuple[float, float] = (0.0, 0.0)  # the machine's load average before and after the run
+    pipeline: PipelineEvidence | None = None  # None: the scenario has none
 
 
 def judge(evidence: Evidence) -> RunVerdict:
@@ -143,6 +145,8 @@ def judge(evidence: Evidence) -> RunVerdict:
     ]
     if scenario.members.count:
         claims += _group(evidence)
+    if evidence.pipeline is not None:
+        claims += [_claim(*claim) for claim in judge_pipeline(evidence.pipeline)]
     for kind in checks.events:
         times = sum(event.event == kind for event in evidence.events)
         claims.append(_claim(f"the nodes wrote the event {kind}", times > 0, f"{times} times"))
