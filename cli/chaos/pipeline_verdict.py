@@ -39,7 +39,7 @@ def judge_pipeline(evidence: PipelineEvidence) -> list[tuple[str, bool, str]]:
         torn.update(each.transaction for each in outputs if sizes[each.transaction] != each.size)
     read = {each.transaction for each in (*evidence.live, *evidence.final)}
     forbidden = {name for name in read if name not in evidence.asked or name in evidence.aborted}
-    once = f"{len(evidence.inputs)} inputs; {evidence.killed} applications were killed"
+    once = f"{len(evidence.inputs)} inputs; killed applications: {evidence.killed}"
     return [
         ("every input is once in the output", bool(read) and not wrong, _first(wrong) or once),
         ("no transaction is torn", not torn, _first(torn) or f"{len(read)} transactions"),

@@ -290,7 +290,7 @@ BUGS = (
     ),
     _of_transactions(
         "short-abort-index", 34, "KAFKA-7866",
-        "the index of aborts is short, and readers get aborted records", "READ",
+        "the index of aborts is short, and readers get aborted records", "READ", "P24",
     ),
     _of_transactions(
         "stable-before-marker-commits", 0, "KIP-98",
@@ -298,15 +298,15 @@ BUGS = (
     ),
     _of_transactions(
         "aborted-keys-replace", 0, "KIP-98",
-        "the cleaner lets an aborted record replace a committed one", "READ",
+        "the cleaner lets an aborted record replace a committed one", "READ", "P25",
     ),
     _of_transactions(
         "clean-open-transactions", 0, "KIP-98",
-        "the cleaner compacts above the last stable offset", "READ",
+        "the cleaner compacts above the last stable offset", "READ", "P25",
     ),
     _of_transactions(
         "marker-goes-before-records", 0, "KIP-98",
-        "the cleaner removes a marker whose records are still there", "READ", "LSO",
+        "the cleaner removes a marker whose records are still there", "READ", "P25",
     ),
     _of_transactions(
         "unstable-offsets", 0, "KIP-447",

@@ -15,7 +15,7 @@ class Library(NamedTuple):
     one_batch_a_request: bool
     drains: bool  # after an error it waits for all batches of the partition; otherwise it repeats them one at a time
     awaits_leave: bool  # a member that closes waits for the response to its last request
-    raises_epochs: bool  # its transactions follow KIP-890 (V2)
+    raises_epochs: bool = False  # its transactions follow KIP-890 (V2)
 
 
 _REPEATED_BY_BOTH = frozenset(
@@ -39,16 +39,17 @@ LIBRARIES = {
         one_batch_a_request=True,
         drains=True,
         awaits_leave=False,
-        raises_epochs=False,
     ),
     "java": Library(
-        {},
+        {"Produce": 11, "TxnOffsetCommit": 4, "EndTxn": 4},
         _REPEATED_BY_BOTH
         | {ErrorCode.CORRUPT_MESSAGE, ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.UNKNOWN_LEADER_EPOCH}
         | {ErrorCode.CONCURRENT_TRANSACTIONS},
         one_batch_a_request=False,
         drains=False,
         awaits_leave=True,
-        raises_epochs=True,
     ),
 }
+
+JAVA_V2 = LIBRARIES["java"]._replace(versions={}, raises_epochs=True)
+"""The Java client in a cluster with the feature `transaction.version` 2."""

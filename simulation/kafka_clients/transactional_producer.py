@@ -1,4 +1,4 @@
-"""A model of Kafka's transactional producers: librdkafka with the protocol V1, and the Java client with V2 (KIP-890).
+"""A model of Kafka's transactional producers, with the protocol V1, or with V2 (KIP-890) as in the Java client.
 
 Under V1 it adds each partition and group before it writes there. If it aborts while a batch that it has sent is not
 acknowledged, it asks for a new epoch, so that the batch cannot arrive in the next transaction. Under V2 each EndTxn

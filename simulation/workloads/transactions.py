@@ -41,7 +41,7 @@ from ..invariants.committed_reads import CommittedReadsChecker
 from ..invariants.transactions import TransactionsChecker
 from ..kafka_clients.client import Setup
 from ..kafka_clients.consumer import KafkaConsumer
-from ..kafka_clients.libraries import LIBRARIES
+from ..kafka_clients.libraries import JAVA_V2, LIBRARIES
 from ..kafka_clients.member import Membership
 from ..kafka_clients.producer import KafkaProducer
 from ..kafka_clients.selection import PROTOCOLS
@@ -158,7 +158,7 @@ class TransactionsWorkload(Workload):
         if random.random() < 0.63:  # seeds beyond the fault budget have none either
             return None
         return {
-            "clients": random.choice(("librdkafka", "java", NATIVE, *["librdkafka java native"] * 2)),
+            "clients": random.choice(("librdkafka", "java-v2", NATIVE, *["librdkafka java java-v2 native"] * 2)),
             "protocol": random.choice(sorted(PROTOCOLS)),
             "writers": random.choice((1, 2, 2)),
             "partitions": random.choice((1, 2, 2)),
@@ -222,11 +222,11 @@ class TransactionsWorkload(Workload):
         self.world.add(name, actors, MemoryDisk(self.world.random(f"disk/{name}")), topics, subscriber)
 
     def _client(self, name: str) -> str:
-        """Return the name of a host's library, or `NATIVE`."""
+        """Return the name of a host's client: one of `LIBRARIES`, "java-v2" or `NATIVE`."""
         return self.world.random(f"transactions/client/{name}").choice(str(self.settings["clients"]).split())
 
     def _setup(self, name: str) -> Setup:
-        library = LIBRARIES.get(self._client(name), LIBRARIES["java"])
+        library = LIBRARIES.get(self._client(name), JAVA_V2)
         return Setup(self.world, name, self.run.machines.brokers, library, 1_500)
 
     def _writer(self, boot: Boot) -> dict[str, Actor]:

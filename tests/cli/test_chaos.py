@@ -12,6 +12,7 @@ import pytest
 from barnabas.cli.chaos.fault_runner import InjectedFault
 from barnabas.cli.chaos.member import Held
 from barnabas.cli.chaos.members import overlaps
+from barnabas.cli.chaos.pipeline_verdict import Output, PipelineEvidence
 from barnabas.cli.chaos.plan import plan
 from barnabas.cli.chaos.scenario import MembersPart, RandomPart, Scenario, ScenarioFault, load, shipped
 from barnabas.cli.chaos.targets import FaultTarget, parse
@@ -82,6 +83,7 @@ def test_a_scenario_that_does_not_exist_is_answered_with_those_that_do() -> None
         ("follower:a/0", FaultTarget("follower", 0, "a", 0)),
         ("replica:a/0", FaultTarget("replica", 0, "a", 0)),
         ("coordinator:billing", FaultTarget("coordinator", group="billing")),
+        ("transaction:pay-1", FaultTarget("transaction", group="pay-1")),
     ],
 )
 def test_targets_are_told_in_words(text: str, target: FaultTarget) -> None:
@@ -272,6 +274,25 @@ def test_a_group_that_does_not_settle_or_shares_a_partition_fails_the_run() -> N
         assert len(failing(judge(evidence(*GOOD, committed, scenario=scenario, **changes)))) == 1
 
 
+COPIED = [Output("a.1", 2, (0, 0)), Output("a.1", 2, (0, 1)), Output("a.3", 1, (1, 0))]
+PIPELINE = PipelineEvidence([(0, 0), (0, 1), (1, 0)], COPIED, COPIED, {"a.1", "a.3", "a.4"}, {"a.2"}, killed=1)
+
+
+@pytest.mark.parametrize(
+    ("changes", "claims"),
+    [
+        ({}, []),
+        ({"final": COPIED[:2]}, ["every input is once in the output"]),
+        ({"live": [*COPIED, Output("a.4", 1, (1, 0))]}, ["every input is once in the output"]),
+        ({"final": [*COPIED[:2], Output("a.3", 2, (1, 0))]}, ["no transaction is torn"]),
+        ({"live": [*COPIED[:2], Output("a.2", 1, (1, 0))]}, ["no aborted record is read"]),
+        ({"aborted": {"a.3"}}, ["no aborted record is read"]),
+    ],
+)
+def test_each_claim_about_a_pipeline_can_fail_by_itself(changes: dict[str, object], claims: list[str]) -> None:
+    assert failing(judge(evidence(*GOOD, pipeline=PIPELINE._replace(**changes)))) == claims
+
+
 # --- The command -------------------------------------------------------------------------------------------------
 
 
@@ -291,6 +312,16 @@ def test_a_leader_is_killed_under_load_and_the_verdict_is_good_and_kept(place: H
 
 
 @pytest.mark.long
+@pytest.mark.long
+def test_a_pipeline_copies_each_record_once_while_its_coordinator_and_an_application_are_killed(place: Home) -> None:
+    done = place.barnabas("chaos", "run", "exactly-once", "--seconds", "5", "--out", "once", "--json", timeout=170)
+    verdict = json.loads(done.out)
+    assert done.code == 0, verdict["claims"]
+    assert [blow["target"] for blow in verdict["blows"]] == ["transaction:chaos-1"]
+    found = {claim["name"]: claim["found"] for claim in verdict["claims"]}
+    assert found["every input is once in the output"].endswith("killed applications: 1")
+
+
 def test_a_scenario_that_is_made_to_lose_is_seen_to_lose_and_says_what(place: Home) -> None:
     done = place.barnabas(
         "chaos", "run", "acks1-kill-leader", "--seconds", "4", "--seed", "5", "--out", "run", "--json", timeout=110

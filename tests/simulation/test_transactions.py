@@ -1,0 +1,55 @@
+"""The workload `transactions` does what it claims, with each kind of client."""
+
+from __future__ import annotations
+
+import pytest
+
+from barnabas.simulation.historic_bugs.bugs import hunt, named
+from barnabas.simulation.run import Options, Simulation, replay, simulate
+from barnabas.simulation.schedule import Schedule
+from barnabas.simulation.swarm import Shape
+
+SMALL = Shape(controllers=1, brokers=1, partitions=1, replication=1, min_insync=1, producers=1, unsafe_producers=0)
+BUSY = {"every_us": 150_000, "writers": 2, "timeout_ms": 700, "trouble": 0.1, "detours": 0.4, "last_epoch": 3}
+
+
+def without_faults(clients: str) -> Options:
+    figures = {"transactions": BUSY | {"clients": clients, "policy": "compact"}}
+    return Options(shape=SMALL, faults=False, workloads=("transactions",), figures=figures)
+
+
+def test_about_a_third_of_all_seeds_have_transactions_unless_all_are_asked_to() -> None:
+    def count(options: Options) -> int:
+        return sum("transactions" in Simulation(seed, options).swarm.workloads for seed in range(60))
+
+    assert 12 <= count(Options(beyond=True)) <= 28
+    assert count(Options(always="transactions")) == 60
+
+
+@pytest.mark.parametrize("clients", ["librdkafka", "java", "java-v2", "native"])
+def test_each_client_commits_aborts_and_feeds_the_pipeline(clients: str) -> None:
+    report = simulate(1, 5, without_faults(clients))
+    assert report.violations == []
+    tested = ("T1", "T1 partitions", "T1 whole", "T1 offsets", "T3", "T4", "T5", "T9", "READ", "LSO behind")
+    assert [promise for promise in tested if promise not in report.premises] == []
+
+
+def test_a_late_end_reaches_the_next_transaction_under_v1() -> None:
+    assert simulate(1, 10, without_faults("librdkafka")).premises["V1 late EndTxn"] > 0
+
+
+def test_a_schedule_with_transactions_is_replayed_from_its_file(tmp_path) -> None:
+    report = simulate(1, 3, Options(shape=SMALL, workloads=("transactions",), settle=False))
+    path = tmp_path / "schedule.jsonl"
+    path.write_bytes(report.schedule.dump())
+    assert report.premises["T1"] > 0
+    assert replay(Schedule.read(path), Options(settle=False)).trace == report.trace
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["markers-before-decision", "stable-before-marker-commits", "unstable-offsets"])
+def test_seeds_find_a_bug_of_transactions(name: str) -> None:
+    bug = named(name)
+    found = hunt(bug, seeds=20)
+    assert found.found
+    assert found.report.broken in bug.invariants
