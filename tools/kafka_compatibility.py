@@ -11,8 +11,7 @@ import tomllib
 from pathlib import Path
 from textwrap import wrap
 
-from barnabas.transport.kafka.api_keys import APIS
-from barnabas.transport.kafka.supported_apis import SERVED, SHOWN_FROM, shown
+from barnabas.transport.kafka.supported_apis import SERVED, SHOWN_FROM, SINCE_LEVEL, shown
 
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "kafka-compatibility.md"
 DIFFERENCES = Path(__file__).resolve().parent / "kafka_conformance" / "differences.toml"
@@ -20,26 +19,25 @@ DIFFERENCES = Path(__file__).resolve().parent / "kafka_conformance" / "differenc
 NOTES = {
     "Produce": "versions 0 to 2 are shown for old librdkafka, and close the connection, as in Kafka 4",
     "Fetch": "every fetch is a full one: session id 0",
-    "InitProducerId": "without a transactional id",
-    "FindCoordinator": "groups only",
-    "UpdateFeatures": "the only feature is `barnabas.level`, the [cluster level](running.md#upgrade)",
+    "FindCoordinator": "groups and transactional ids",
+    "WriteTxnMarkers": "only aborts, for administrators",
+    "UpdateFeatures": "changes only `barnabas.level`, the [cluster level](running.md#upgrade)",
     "DescribeGroups": "classic groups only, as in Kafka 4",
     **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), "SECURITY_DISABLED without an authorizer"),
     "AlterClientQuotas": "of users and client ids",
     **dict.fromkeys(("SaslHandshake", "SaslAuthenticate"), "ILLEGAL_SASL_STATE at a listener without SASL"),
-    "ListTransactions": "there are none",
 }
 
 
 def table() -> str:
-    """Return the table of the supported APIs, and the list of those that are defined but not supported."""
+    """Return the table of the supported APIs, and the list of those that need a cluster level."""
     lines = ["| key | API | versions | |", "| --- | --- | --- | --- |"]
     lines += [
         f"| {api.key} | {api.name} | {api.least} to {api.newest} | {NOTES.get(api.name, '')} |" for api in shown()
     ]
-    unserved = ", ".join(api.name for api in APIS.values() if api.name not in SERVED)
+    later = ", ".join(f"{name} {first}" if first else name for name, (first, _) in SINCE_LEVEL.items())
     assert set(NOTES) <= set(SERVED) and set(SHOWN_FROM) <= set(SERVED), "notes are about what is served"
-    return "\n".join([*lines, "", *wrap(f"Not served yet: {unserved}.", 120)] if unserved else lines)
+    return "\n".join([*lines, "", *wrap(f"A cluster at level 1 does not have {later}.", 120)])
 
 
 def differences() -> str:

@@ -55,8 +55,6 @@ REPLIES: dict[type[GroupRequest], type[GroupReply]] = {
     SyncGroup: GroupSynced,
 }
 
-_MAY_BE_UNNAMED = (CommitOffsets, CommitOffsetsInTransaction, EndOffsets, FetchOffsets, DescribeGroup, DeleteGroup)
-
 
 class GroupRequestRefused(Exception):
     """A request cannot be granted. The reason depends only on the request and the group's state, so it becomes an error
@@ -101,7 +99,7 @@ def check_name(request: GroupRequest) -> None:
     can have offsets, but no members.
     """
     group = request.group
-    if not group and not isinstance(request, _MAY_BE_UNNAMED):
+    if not group and not isinstance(request, CommitOffsets | FetchOffsets | DescribeGroup | DeleteGroup):
         raise GroupRequestRefused(ErrorCode.INVALID_GROUP_ID, "A group needs a name.")
     if len(group) > MAX_NAME:
         reason = f"The name of a group has at most {MAX_NAME} characters, this one has {len(group)}."

@@ -106,6 +106,8 @@ class TransactionalOffsets:
     def commit(self, sender: Address, request: CommitOffsetsInTransaction, ctx: Context) -> None:
         """Begin the verification. Raises `GroupRequestRefused`."""
         _check_level(ctx)
+        if not request.transactional_id:
+            raise GroupRequestRefused(ErrorCode.INVALID_REQUEST, "The commit needs a transactional id.")
         image, producer = self._image(), (request.group, request.producer_id)
         topic, coordinator = image.topic(TRANSACTIONS), None
         if topic is not None:

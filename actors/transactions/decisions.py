@@ -95,7 +95,7 @@ class Decider:
         if one.state is State.ONGOING and participant in self._transactions.participants(self._name).members:
             return Decision(answer=_success(request, one))
         reason = "The producer has no open transaction that includes this partition or group."
-        return _refusal(request, ErrorCode.INVALID_TXN_STATE, reason)
+        return _refusal(request, ErrorCode.TRANSACTION_ABORTABLE, reason)
 
     def check(self, request: CheckTransaction) -> Decision:
         """Say whether a marker is still to come."""

@@ -13,10 +13,11 @@ from barnabas.cluster.config import local
 from barnabas.storage.disk.files import FileReader
 from barnabas.storage.identity import read_identity
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
-from barnabas.transport.kafka.messages.describe_acls import KEY as DESCRIBE_ACLS
-from barnabas.transport.kafka.messages.describe_acls import DescribeAclsRequest
+from barnabas.transport.kafka.messages.end_txn import KEY as END_TXN
+from barnabas.transport.kafka.messages.end_txn import EndTxnRequest
+from barnabas.transport.kafka.messages.init_producer_id import InitProducerIdRequest
+from barnabas.transport.kafka.messages.produce import ProduceRequest
 from barnabas.transport.kafka.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
-from barnabas.transport.kafka.supported_apis import SINCE_LEVEL
 from support.kafka_client import KafkaClient
 from support.real_clusters import eventually
 
@@ -72,15 +73,16 @@ def test_the_command_needs_all_nodes_and_says_what_cannot_be_undone(capsys: pyte
         assert code == 1 and "a level never falls" in said
 
 
-def test_kafka_clients_see_and_raise_the_level_and_get_the_apis_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(SINCE_LEVEL, "DescribeAcls", 2)
+def test_kafka_clients_see_and_raise_the_level_and_get_the_apis_of_it() -> None:
     with pinned() as cluster, KafkaClient(cluster.kafka.split(",")[2]) as client:
 
-        def seen() -> tuple[int, bool]:
+        def seen() -> tuple[dict[str, int], int, int | None]:
+            """Return the features, and the newest versions of Produce and EndTxn."""
             answer = client.ask(ApiVersionsRequest("test", "1"))
-            [supported], [finalized] = answer.supported_features, answer.finalized_features
-            assert (supported.name, supported.min_version, supported.max_version) == (finalized.name, 1, 2)
-            return finalized.max_version_level, DESCRIBE_ACLS in {api.api_key for api in answer.api_keys}
+            supported, newest = answer.supported_features[0], {api.api_key: api.max_version for api in answer.api_keys}
+            assert (supported.name, supported.min_version, supported.max_version) == ("barnabas.level", 1, 2)
+            features = {feature.name: feature.max_version_level for feature in answer.finalized_features}
+            return features, newest[0], newest.get(END_TXN)
 
         def update(*levels: int, validate_only: bool = False) -> int:
             updates = [FeatureUpdateKey("barnabas.level", level) for level in levels]
@@ -91,9 +93,11 @@ def test_kafka_clients_see_and_raise_the_level_and_get_the_apis_of_it(monkeypatc
             *[ErrorCode.INVALID_UPDATE_VERSION] * 2,
             ErrorCode.INVALID_REQUEST,
         ]
-        assert seen() == (1, False)
-        with KafkaClient(cluster.kafka.split(",")[2]) as early, pytest.raises(Closed):
-            early.ask(DescribeAclsRequest())
+        assert seen() == ({"barnabas.level": 1}, 11, None)
+        for request in (EndTxnRequest("t"), ProduceRequest(acks=1)):
+            with KafkaClient(cluster.kafka.split(",")[2]) as early, pytest.raises(Closed):
+                early.ask(request)
+        assert client.ask(InitProducerIdRequest("t")).error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
         assert update(2) == ErrorCode.NONE
-        assert seen() == (2, True)
-        assert client.ask(DescribeAclsRequest()).error_code == ErrorCode.SECURITY_DISABLED
+        assert seen() == ({"barnabas.level": 2, "transaction.version": 2}, 12, 5)
+        assert client.ask(EndTxnRequest("t")).error_code == ErrorCode.NOT_COORDINATOR

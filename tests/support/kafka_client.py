@@ -88,4 +88,4 @@ def error_codes(value: object) -> list[int]:
         return []
     fields = value.__struct_fields__
     inner = [code for name in fields for code in error_codes(getattr(value, name))]
-    return [value.error_code, *inner] if "error_code" in fields else inner
+    return [getattr(value, name) for name in fields if name in ("error_code", "partition_error_code")] + inner

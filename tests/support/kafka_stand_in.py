@@ -17,7 +17,13 @@ from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.messages.partial_reads import PartlyConsumed
 from barnabas.actors.messages.produce import Produce, Produced, ProducedBatch
 from barnabas.actors.metadata.image import MetadataImage
-from barnabas.actors.metadata.records import BrokerRegistered, BrokerUnfenced, PartitionCreated, TopicCreated
+from barnabas.actors.metadata.records import (
+    BrokerRegistered,
+    BrokerUnfenced,
+    LevelRaised,
+    PartitionCreated,
+    TopicCreated,
+)
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log, LogSettings
 from barnabas.transport.kafka.limits import MIB, Limits
@@ -58,6 +64,7 @@ class StandIn(Mailbox):
                 BrokerUnfenced(1, 0),
                 TopicCreated(TOPIC, "t"),
                 PartitionCreated(Partition(TOPIC, 0), [1], [1], 1),
+                LevelRaised(2),
             ],
             0,
         )
@@ -69,7 +76,8 @@ class StandIn(Mailbox):
             case Consume() if self.log is not None:
                 stored = self.log.locate(0, message.max_bytes, limit=self.log.end)
                 parts = [
-                    PartlyConsumed(p.partition, ErrorCode.NONE, 1, 0, None, 1, 0, 1, stored) for p in message.partitions
+                    PartlyConsumed(p.partition, ErrorCode.NONE, 1, 0, None, 1, 0, 1, stored=stored)
+                    for p in message.partitions
                 ]
                 return Consumed(message.id, parts)
             case Consume():

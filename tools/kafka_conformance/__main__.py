@@ -26,13 +26,14 @@ import group_cases
 import record_cases
 import security_cases
 import topic_cases
+import transaction_cases
 from answers import Answers, comparable, differences, load, save
 from msgspec.structs import replace
 from principals import NO_ACLS, users_of
-from scene import COORDINATED, REQUIRED, VALID, Scene
+from scene import COORDINATED, GROUP, REQUIRED, TRANSACTION, VALID, Scene
 
 from barnabas import Cluster
-from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, internal_topic
+from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, INTERNAL_TOPICS, internal_topic
 from barnabas.bench.apache_kafka import VERSION, ApacheKafka, KafkaUnavailable
 from barnabas.cluster.config import ClusterConfig, local
 from barnabas.cluster.config import load as load_config
@@ -44,8 +45,10 @@ from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
 NOT_COORDINATOR = 16
 AS = " / "  # between a case and its user
 NEVER_ANSWERED = ("DescribeUserScramCredentials", "all", NO_ACLS)  # by Kafka
+LISTS = {"ListGroups", "ListTransactions"}  # every broker answers for its own part
 HERE = Path(__file__).resolve().parent
 CASES = vars(cluster_cases) | vars(group_cases) | vars(record_cases) | vars(security_cases) | vars(topic_cases)
+CASES |= vars(transaction_cases)
 
 
 def offsets_partitions() -> int:
@@ -63,14 +66,15 @@ def one_node(like: Like) -> Iterator[tuple[str, str]]:
 
 @contextmanager
 def six_nodes(like: Like) -> Iterator[tuple[str, str]]:
-    """Run three brokers and three controllers, with all groups at broker 2. Yield the addresses of brokers 1 and 2."""
+    """Run three brokers and three controllers, with all coordinators at broker 2. Yield the addresses of 1 and 2."""
     config = load_config(CONFIGS / "separate-controllers.toml")
     with _started(replace(config, topic_defaults=replace(config.topic_defaults, replication=1)), like) as cluster:
         first, second, _ = cluster.kafka.split(",")
         with closing(Scene(first, second)) as scene:
-            scene.until(lambda found: not found.coordinators[0].error_code, "FindCoordinator", coordinator_keys=["g"])
+            scene.find_coordinator(GROUP)
+            scene.find_coordinator(TRANSACTION)
             partitions = range(offsets_partitions())
-            cluster.admin().reassign({(GROUP_OFFSETS, index): [2, 3] for index in partitions})
+            cluster.admin().reassign({(topic, index): [2, 3] for topic in INTERNAL_TOPICS for index in partitions})
             scene.until(lambda found: not found.topics, "ListPartitionReassignments", topics=None)
             cluster.admin().elect_leaders()
         yield first, second
@@ -93,6 +97,8 @@ def _started(config: ClusterConfig, like: Like, more: dict[str, str] | None = No
         "group.initial.rebalance.delay.ms": 0,
         "offsets.topic.num.partitions": offsets_partitions(),
         "offsets.topic.replication.factor": 1,
+        "transaction.state.log.num.partitions": offsets_partitions(),
+        "transaction.state.log.replication.factor": 1,
     }
     return Cluster(config=config, isolation="thread", like=like, broker_configs=configs)
 
@@ -106,7 +112,7 @@ def ask_all(address: str, coordinator: str, apis: list[AdvertisedApi]) -> Answer
         with closing(Scene(address, coordinator)) as scene:
             for version in range(api.least, api.newest + 1):
                 for case, fields in CASES[APIS[api.key].module](scene, version):
-                    if case == VALID and coordinator != address and api.name in COORDINATED - {"ListGroups"}:
+                    if case == VALID and coordinator != address and api.name in COORDINATED - LISTS:
                         elsewhere = scene.ask_at(address, api.name, version, fields)
                         assert f"error_code={NOT_COORDINATOR}" in repr(elsewhere), f"broker 1 answers {elsewhere}"
                     response = scene.ask(api.name, version, **fields) or "connection closed"
@@ -157,7 +163,11 @@ def problems(kafka: Answers, barnabas: Answers, *, complete: bool, cluster: bool
 
 
 def _answers_of_kafka(*, acls: bool) -> Answers:
-    properties = {"offsets.topic.num.partitions": str(offsets_partitions())}
+    properties = {
+        "offsets.topic.num.partitions": str(offsets_partitions()),
+        "transaction.state.log.num.partitions": str(offsets_partitions()),
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms": "100",
+    }
     if acls:
         with authorizer.apache_kafka(properties) as addresses:
             return ask_as_users(*addresses, shown())

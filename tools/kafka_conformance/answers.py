@@ -23,9 +23,9 @@ TEXTS = {"error_message", "batch_index_error_message", "documentation"}
 MASKED = {
     *("cluster_id", "topic_id", "member_id", "leader", "producer_id", "session_id", "finalized_features_epoch"),
     *("port", "timestamp", "last_timestamp", "log_append_time_ms", "heartbeat_interval_ms"),
-    *("log_dir", "total_bytes", "usable_bytes"),
+    *("transaction_start_time_ms", "log_dir", "total_bytes", "usable_bytes"),
 }
-NAMES = ("name", "topic", "group_id", "resource_name", "api_key")
+NAMES = ("name", "topic", "group_id", "resource_name", "api_key", "transactional_id")
 
 
 def comparable(value: object, prefix: str) -> object:

@@ -5,6 +5,7 @@
 from functools import cache
 
 from scene import EMPTY, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
+from transactional_producer import Producer
 
 SESSION_MS = 300_000
 NO_PARTITIONS = bytes(10)  # an assignment of version 0
@@ -29,7 +30,7 @@ def _sync(member: Fields) -> Fields:
 
 
 @cache
-def _classic(scene: Scene) -> Fields:
+def classic_member(scene: Scene) -> Fields:
     """Return the only member of a stable classic group."""
     member = _joined(scene)
     scene.ask("SyncGroup", **_sync(member))
@@ -42,14 +43,14 @@ def _first_heartbeat(scene: Scene, **more: object) -> Fields:
 
 
 @cache
-def _consumer(scene: Scene) -> tuple[Fields, int]:
+def consumer_member(scene: Scene) -> tuple[Fields, int]:
     """Return the only member of a stable group with the protocol of KIP-848, and its epoch."""
     request = _first_heartbeat(scene)
     joined = scene.until(lambda answer: answer.assignment.topic_partitions, "ConsumerGroupHeartbeat", **request)
     return dict(group_id=request["group_id"], member_id=joined.member_id), joined.member_epoch
 
 
-def _commit(group: str, topic: str, **partition: object) -> Fields:
+def commit_of(group: str, topic: str, **partition: object) -> Fields:
     partitions = [dict(committed_offset=2, committed_leader_epoch=0, committed_metadata="note") | partition]
     return dict(group_id=group, topics=[dict(name=topic, partitions=partitions)])
 
@@ -57,7 +58,7 @@ def _commit(group: str, topic: str, **partition: object) -> Fields:
 def _committed(scene: Scene, **partition: object) -> str:
     """Return a new group that has an offset and no members."""
     group = scene.new_name()
-    scene.ask("OffsetCommit", **_commit(group, scene.topic, **partition))
+    scene.ask("OffsetCommit", **commit_of(group, scene.topic, **partition))
     return group
 
 
@@ -65,14 +66,15 @@ def find_coordinator(scene: Scene, version: int) -> Cases:
     def request(*keys: str, key_type: int = 0) -> Fields:
         return dict(key=keys[0], coordinator_keys=list(keys), key_type=key_type)
 
-    yield from ((case, request(name)) for case, name in scene.names(_classic(scene)["group_id"]))
+    yield from ((case, request(name)) for case, name in scene.names(classic_member(scene)["group_id"]))
     yield WRONG, request(scene.unknown, key_type=9)
     yield "duplicate", request(scene.unknown, scene.unknown)
+    yield "transaction", request(scene.unknown, key_type=1)
     yield "share group", request(scene.unknown, key_type=2)
 
 
 def join_group(scene: Scene, version: int) -> Cases:
-    group, running = scene.new_name(), _classic(scene)["group_id"]
+    group, running = scene.new_name(), classic_member(scene)["group_id"]
     member = scene.ask("JoinGroup", **_join(scene, group)).member_id
     yield VALID, _join(scene, group, member_id=member)
     yield UNKNOWN, _join(scene, scene.unknown, member_id="nobody")
@@ -100,7 +102,7 @@ def sync_group(scene: Scene, version: int) -> Cases:
 
 
 def heartbeat(scene: Scene, version: int) -> Cases:
-    yield from _of_a_member(scene, dict(_classic(scene), generation_id=1))
+    yield from _of_a_member(scene, dict(classic_member(scene), generation_id=1))
     yield "before the assignment", dict(_joined(scene), generation_id=1)
 
 
@@ -118,14 +120,14 @@ def leave_group(scene: Scene, version: int) -> Cases:
 
 def offset_commit(scene: Scene, version: int) -> Cases:
     group = scene.new_name()
-    request = _commit(group, scene.topic)
-    yield from ((case, _commit(group, name)) for case, name in scene.names(scene.topic))
-    yield WRONG, _commit(group, scene.topic, committed_metadata="x" * 5000)
-    yield "unknown partition", _commit(group, scene.topic, partition_index=7)
-    yield "empty group id", _commit("", scene.topic)
+    request = commit_of(group, scene.topic)
+    yield from ((case, commit_of(group, name)) for case, name in scene.names(scene.topic))
+    yield WRONG, commit_of(group, scene.topic, committed_metadata="x" * 5000)
+    yield "unknown partition", commit_of(group, scene.topic, partition_index=7)
+    yield "empty group id", commit_of("", scene.topic)
     scene.ask("DeleteGroups", groups_names=[""])
     yield "generation of no group", request | dict(group_id=scene.unknown, generation_id_or_member_epoch=1)
-    for kind, (member, epoch) in (("classic", (_classic(scene), 1)), ("KIP-848", _consumer(scene))):
+    for kind, (member, epoch) in (("classic", (classic_member(scene), 1)), ("KIP-848", consumer_member(scene))):
         yield f"{kind} member", request | dict(member, generation_id_or_member_epoch=epoch)
         yield f"{kind} member with a wrong epoch", request | dict(member, generation_id_or_member_epoch=9)
         yield f"{kind} group from outside", request | dict(member, member_id="")
@@ -142,9 +144,16 @@ def offset_fetch(scene: Scene, version: int) -> Cases:
     yield "unknown topic", request(group, scene.unknown)
     yield "all topics", request(group, None)
     yield "negative offset", request(_committed(scene, committed_offset=-2))
-    member, epoch = _consumer(scene)
+    member, epoch = consumer_member(scene)
     yield "wrong member epoch", request(**member, member_epoch=9)
     yield "unknown member", request(member["group_id"], member_id="nobody", member_epoch=epoch)
+    producer = Producer(scene).with_group(group)
+    scene.ask("TxnOffsetCommit", **producer.fields, **commit_of(group, scene.topic, committed_offset=3))
+    yield "open transaction", request(group)
+    yield "open transaction, stable", request(group) | dict(require_stable=True)
+    yield "open transaction, all stable", request(group, None) | dict(require_stable=True)
+    producer.ended(commit=True)
+    yield "committed transaction", request(group) | dict(require_stable=True)
 
 
 def offset_delete(scene: Scene, version: int) -> Cases:
@@ -154,21 +163,21 @@ def offset_delete(scene: Scene, version: int) -> Cases:
     yield from ((case, request(name)) for case, name in scene.names(_committed(scene)))
     yield WRONG, request(_committed(scene), index=7)
     yield "unknown topic", request(_committed(scene), scene.unknown)
-    yield "classic subscription", request(_classic(scene)["group_id"])
-    yield "KIP-848 subscription", request(_consumer(scene)[0]["group_id"])
+    yield "classic subscription", request(classic_member(scene)["group_id"])
+    yield "KIP-848 subscription", request(consumer_member(scene)[0]["group_id"])
 
 
 def describe_groups(scene: Scene, version: int) -> Cases:
-    group = _classic(scene)["group_id"]
+    group = classic_member(scene)["group_id"]
     yield from ((case, dict(groups=[name])) for case, name in scene.names(group))
-    yield WRONG, dict(groups=[_consumer(scene)[0]["group_id"]])
+    yield WRONG, dict(groups=[consumer_member(scene)[0]["group_id"]])
     yield "only offsets", dict(groups=[_committed(scene)])
     yield "before the assignment", dict(groups=[_joined(scene)["group_id"]])
     yield "authorized operations", dict(groups=[group, scene.unknown], include_authorized_operations=True)
 
 
 def list_groups(scene: Scene, version: int) -> Cases:
-    assert _classic(scene) and _consumer(scene)
+    assert classic_member(scene) and consumer_member(scene)
     yield from ((case, dict(states_filter=[name])) for case, name in scene.names("Stable"))
     yield WRONG, dict(types_filter=["neither"])
     yield "other spelling", dict(states_filter=[" STABLE"], types_filter=["Classic"])
@@ -176,13 +185,13 @@ def list_groups(scene: Scene, version: int) -> Cases:
 
 def delete_groups(scene: Scene, version: int) -> Cases:
     yield from ((case, dict(groups_names=[name])) for case, name in scene.names(_committed(scene)))
-    yield WRONG, dict(groups_names=[_classic(scene)["group_id"], _consumer(scene)[0]["group_id"]])
+    yield WRONG, dict(groups_names=[classic_member(scene)["group_id"], consumer_member(scene)[0]["group_id"]])
     yield "duplicate", dict(groups_names=[_committed(scene)] * 2)
 
 
 def consumer_group_heartbeat(scene: Scene, version: int) -> Cases:
     first = _first_heartbeat(scene)
-    member, epoch = _consumer(scene)
+    member, epoch = consumer_member(scene)
     later = dict(member, member_epoch=epoch, topic_partitions=None)
     yield VALID, first
     yield UNKNOWN, later | dict(group_id=scene.unknown)
@@ -200,7 +209,7 @@ def consumer_group_heartbeat(scene: Scene, version: int) -> Cases:
 
 
 def consumer_group_describe(scene: Scene, version: int) -> Cases:
-    group = _consumer(scene)[0]["group_id"]
+    group = consumer_member(scene)[0]["group_id"]
     yield from ((case, dict(group_ids=[name])) for case, name in scene.names(group))
-    yield WRONG, dict(group_ids=[_classic(scene)["group_id"]])
+    yield WRONG, dict(group_ids=[classic_member(scene)["group_id"]])
     yield "authorized operations", dict(group_ids=[group, scene.unknown], include_authorized_operations=True)

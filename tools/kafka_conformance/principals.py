@@ -4,18 +4,25 @@ from barnabas.actors.messages.acls import CLUSTER as CLUSTER_NAME
 from barnabas.actors.messages.acls import WILDCARD, Acl, Operation, Pattern, Permission, ResourceType
 
 TOPIC, GROUP, CLUSTER = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.CLUSTER
+TRANSACTIONAL_ID = ResourceType.TRANSACTIONAL_ID
 READ, WRITE, CREATE, DELETE = Operation.READ, Operation.WRITE, Operation.CREATE, Operation.DELETE
 ALTER, DESCRIBE = Operation.ALTER, Operation.DESCRIBE
 
 Rights = list[tuple[Operation, ResourceType]]
 
 NEEDED: dict[str, Rights] = {
-    **{api: [] for api in ("ApiVersions", "DescribeCluster", "ListTransactions")},
+    **{api: [] for api in ("ApiVersions", "DescribeCluster")},
     **{api: [(WRITE, TOPIC)] for api in ("Produce", "InitProducerId")},
     **{api: [(READ, TOPIC)] for api in ("Fetch", "DescribeProducers")},
     **{api: [(DESCRIBE, TOPIC)] for api in ("Metadata", "DescribeTopicPartitions")},
     **{api: [(DESCRIBE, TOPIC)] for api in ("ListOffsets", "OffsetForLeaderEpoch")},
     **{api: [(DELETE, TOPIC)] for api in ("DeleteTopics", "DeleteRecords")},
+    "AddPartitionsToTxn": [(WRITE, TRANSACTIONAL_ID), (WRITE, TOPIC)],
+    "AddOffsetsToTxn": [(WRITE, TRANSACTIONAL_ID), (READ, GROUP)],
+    "TxnOffsetCommit": [(WRITE, TRANSACTIONAL_ID), (READ, GROUP), (READ, TOPIC)],
+    "EndTxn": [(WRITE, TRANSACTIONAL_ID)],
+    **{api: [(DESCRIBE, TRANSACTIONAL_ID)] for api in ("DescribeTransactions", "ListTransactions")},
+    "WriteTxnMarkers": [(ALTER, CLUSTER)],
     "CreateTopics": [(CREATE, TOPIC)],
     "CreatePartitions": [(ALTER, TOPIC)],
     "DescribeConfigs": [(Operation.DESCRIBE_CONFIGS, TOPIC)],
@@ -37,12 +44,13 @@ NEEDED: dict[str, Rights] = {
 }
 """The least rights with which a valid request succeeds, for each API that a client may send after its login."""
 
-NO_ACLS, DESCRIBE_ONLY, GROUPS_ONLY = "nobody", "describer", "member"
+NO_ACLS, DESCRIBE_ONLY, GROUPS_ONLY, TRANSACTIONS_ONLY = "nobody", "describer", "member", "transactor"
 
 USERS: dict[str, Rights] = {
     NO_ACLS: [],
-    DESCRIBE_ONLY: [(DESCRIBE, kind) for kind in (TOPIC, GROUP, CLUSTER, ResourceType.TRANSACTIONAL_ID)],
+    DESCRIBE_ONLY: [(DESCRIBE, kind) for kind in (TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID)],
     GROUPS_ONLY: [(Operation.ALL, GROUP)],
+    TRANSACTIONS_ONLY: [(Operation.ALL, TRANSACTIONAL_ID)],
     **NEEDED,
 }
 """The user with the needed rights has the name of its API."""
@@ -54,8 +62,11 @@ def users_of(api: str) -> list[str]:
     """Return the users that send the cases of an API."""
     if api not in NEEDED:
         return []
-    both = {kind for _, kind in NEEDED[api]} == {GROUP, TOPIC}
-    return [NO_ACLS, DESCRIBE_ONLY, *([GROUPS_ONLY] if both else []), *([api] if NEEDED[api] else [])]
+    kinds = {kind for _, kind in NEEDED[api]}
+    partly = [GROUPS_ONLY] if kinds == {GROUP, TOPIC} else []
+    if api in ("Produce", "InitProducerId") or (TRANSACTIONAL_ID in kinds and len(kinds) > 1):
+        partly = [TRANSACTIONS_ONLY]
+    return [NO_ACLS, DESCRIBE_ONLY, *partly, *([api] if NEEDED[api] else [])]
 
 
 def acls_of(user: str, rights: Rights) -> list[Acl]:

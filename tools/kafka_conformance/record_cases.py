@@ -2,7 +2,8 @@
 
 # ruff: noqa: C408  # the fields of requests read best as keywords
 
-from scene import EMPTY, TIMEOUT_MS, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
+from scene import EMPTY, TIMEOUT_MS, VALID, WRONG, Cases, Fields, Scene
+from transaction_cases import topic_with_transactions, transactional_init_producer_id, transactional_produce
 
 from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.storage.records.compression import ZSTD
@@ -42,6 +43,8 @@ def produce(scene: Scene, version: int) -> Cases:
     yield "control batch", request(scene.batch(control=True))
     yield "zstd", request(scene.batch(compression=ZSTD))
     yield "timestamp of tomorrow", request(scene.batch(timestamp=scene.now_ms + DAY_MS))
+    if version in (3, 10, 11, 12):  # errors or rules change with these
+        yield from transactional_produce(scene)
 
 
 def fetch(scene: Scene, version: int) -> Cases:
@@ -62,6 +65,10 @@ def fetch(scene: Scene, version: int) -> Cases:
     yield "new session", request() | dict(session_epoch=0)
     yield "unknown session", request() | dict(session_id=77, session_epoch=1)
     yield "close unknown session", request() | dict(session_id=77)
+    topic = topic_with_transactions(scene)
+    yield "transactions", request(topic)
+    for offset in (0, 4, 9):
+        yield f"committed transactions from {offset}", request(topic, fetch_offset=offset) | dict(isolation_level=1)
 
 
 def list_offsets(scene: Scene, version: int) -> Cases:
@@ -76,6 +83,9 @@ def list_offsets(scene: Scene, version: int) -> Cases:
     yield "unknown partition", request(partition_index=7)
     yield "future leader epoch", request(current_leader_epoch=9)
     yield "duplicate", request(times=2)
+    topic = topic_with_transactions(scene)
+    for level in (0, 1):
+        yield f"transactions at level {level}", request(topic) | dict(isolation_level=level)
 
 
 def offset_for_leader_epoch(scene: Scene, version: int) -> Cases:
@@ -107,10 +117,10 @@ def delete_records(scene: Scene, version: int) -> Cases:
 def init_producer_id(scene: Scene, version: int) -> Cases:
     producer = scene.new_producer()
     yield VALID, dict(transactional_id=None)
-    yield UNKNOWN, dict(transactional_id=scene.unknown, transaction_timeout_ms=TIMEOUT_MS)
     yield EMPTY, dict(transactional_id="")
     yield WRONG, dict(transactional_id=None, producer_id=producer)
     yield "again", dict(transactional_id=None, producer_id=producer, producer_epoch=0)
+    yield from transactional_init_producer_id(scene, version)
 
 
 def describe_producers(scene: Scene, version: int) -> Cases:
@@ -120,10 +130,4 @@ def describe_producers(scene: Scene, version: int) -> Cases:
     yield from ((case, request(name)) for case, name in scene.names(scene.topic))
     yield WRONG, request(scene.topic, 7)
     yield "no producers", request(scene.compacted)
-
-
-def list_transactions(scene: Scene, version: int) -> Cases:
-    yield from ((case, dict(state_filters=[name])) for case, name in scene.names("Ongoing"))
-    yield WRONG, dict(producer_id_filters=[-5], duration_filter=-5)
-    ends = [f"{phase}{end}" for phase in ("Prepare", "Complete") for end in ("Commit", "Abort")]
-    yield "all states", dict(state_filters=["Empty", "Dead", "PrepareEpochFence", "ongoing", *ends])
+    yield "transactions", request(topic_with_transactions(scene))

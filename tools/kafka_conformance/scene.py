@@ -25,10 +25,13 @@ PREFIX = "conformance-"
 TIMEOUT_MS = 15_000
 PREPARATION_S = 120
 UNKNOWN_ID = bytes(range(1, 17))
+GROUP, TRANSACTION = 0, 1  # types of keys
+NO_SUCH_ID = 105
 
 COORDINATED = {
     *("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "ConsumerGroupHeartbeat", "ConsumerGroupDescribe"),
     *("DescribeGroups", "DeleteGroups", "ListGroups", "OffsetCommit", "OffsetFetch", "OffsetDelete"),
+    *("AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "TxnOffsetCommit", "DescribeTransactions", "ListTransactions"),
 }
 """The APIs that clients send to the coordinator."""
 
@@ -36,8 +39,8 @@ _hints = cache(get_type_hints)
 
 
 class Scene:
-    """Connections to broker 1, which leads all topics of the scene, and to the coordinator of all groups. All names
-    begin with `prefix`, so scenes do not disturb each other.
+    """Connections to broker 1, which leads all topics of the scene, and to the coordinator of all groups and
+    transactions. All names begin with `prefix`, so scenes do not disturb each other.
     """
 
     def __init__(self, address: str, coordinator: str) -> None:
@@ -54,7 +57,8 @@ class Scene:
 
     def ask(self, api: str, version: int = -1, /, **fields: object) -> Any:  # noqa: ANN401  # one class per API
         """Return the response, or None if the broker closes the connection instead."""
-        return self.ask_at(self._coordinator if api in COORDINATED else self._address, api, version, fields)
+        coordinated = api in COORDINATED or (api == "InitProducerId" and fields.get("transactional_id"))
+        return self.ask_at(self._coordinator if coordinated else self._address, api, version, fields)
 
     def ask_at(self, place: str, api: str, version: int, fields: Fields, user: str = "") -> Any:  # noqa: ANN401
         """With a `user`, a new connection logs in first. A scene has only one user."""
@@ -129,11 +133,22 @@ class Scene:
         return encode_batch(records, **fields)
 
     def await_coordinator(self) -> None:
-        """Wait until the broker coordinates groups in all partitions of `__consumer_offsets`."""
+        """Wait until the broker coordinates in all partitions of both internal topics."""
         names = [f"{self.prefix}{number}" for number in range(500)]
-        self.until(lambda found: not found.coordinators[0].error_code, "FindCoordinator", coordinator_keys=names[:1])
+        self.find_coordinator(GROUP)
         groups = [dict(group_id=name) for name in names]
         self.until(lambda found: not any(group.error_code for group in found.groups), "OffsetFetch", groups=groups)
+        self.find_coordinator(TRANSACTION)
+        self.until(
+            lambda found: all(state.error_code == NO_SUCH_ID for state in found.transaction_states),
+            "DescribeTransactions",
+            transactional_ids=names,
+        )
+
+    def find_coordinator(self, key_type: int) -> None:
+        """Have the internal topic for groups or transactions created."""
+        keys = dict(key_type=key_type, coordinator_keys=[self.unknown])
+        self.until(lambda found: not found.coordinators[0].error_code, "FindCoordinator", **keys)
 
 
 def _build(kind: Any, value: Any) -> Any:  # noqa: ANN401

@@ -33,7 +33,7 @@ _OVERHEAD_BYTES = 1_000  # of a batch that waits
 _FINAL = {
     ErrorCode.PRODUCER_FENCED: ErrorCode.INVALID_PRODUCER_EPOCH,
     ErrorCode.INVALID_PRODUCER_ID_MAPPING: ErrorCode.INVALID_PRODUCER_ID_MAPPING,
-    ErrorCode.INVALID_TXN_STATE: ErrorCode.INVALID_TXN_STATE,
+    ErrorCode.TRANSACTION_ABORTABLE: ErrorCode.TRANSACTION_ABORTABLE,
     ErrorCode.POLICY_VIOLATION: ErrorCode.POLICY_VIOLATION,
 }
 """The errors of the coordinator after which the leader does not ask again, and what the producer gets."""

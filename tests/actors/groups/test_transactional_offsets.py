@@ -166,7 +166,7 @@ def test_the_offset_that_was_written_later_wins(scene, order):
     ("error", "expected"),
     [
         (ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH),
-        (ErrorCode.INVALID_TXN_STATE, ErrorCode.INVALID_TXN_STATE),
+        (ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.TRANSACTION_ABORTABLE),
         (ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.CONCURRENT_TRANSACTIONS),
         (ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE),
     ],
@@ -277,8 +277,8 @@ def test_offsets_in_transactions_count_for_the_limits_of_groups(monkeypatch):
     assert scene.stable() == 8
 
 
+@pytest.mark.parametrize("metadata", ["", "é" * 4_096], ids=["many", "long"])
 @at_limit("transactional_offsets.MAX_TRANSACTIONAL_BYTES")
-@pytest.mark.parametrize("metadata", ["", "é" * 4_096])
 def test_the_end_of_the_largest_transaction_fits_into_a_batch(metadata):
     most = MAX_TRANSACTIONAL_BYTES // (RECORD_BYTES + len(f"g{metadata}".encode()))
     wide = TopicName("W" * 22, "wide", most + 1)

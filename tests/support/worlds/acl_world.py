@@ -43,6 +43,10 @@ OF_API = {
     "DeleteAcls": {"principal_filter": "User:eve"},
     "ListGroups": {"states_filter": [], "types_filter": []},
     "ListConfigResources": {"resource_types": []},
+    **{api: {"transactional_id": "payments"} for api in ("AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")},
+    "AddPartitionsToTxn": {"v3_and_below_transactional_id": "payments"},
+    "DescribeTransactions": {"transactional_ids": ["payments"]},
+    "ListTransactions": {"state_filters": [], "producer_id_filters": []},
     "SaslHandshake": {"mechanism": "PLAIN"},
 }
 _GROUP_FIELDS = {"group_id", "key", "coordinator_keys", "groups", "group_ids", "groups_names"}
@@ -53,13 +57,11 @@ class AclCluster(KafkaCluster):
     """`root` is a client of a super user, and `refusals` has the causes of the refusals."""
 
     def __init__(self, level: int = 2) -> None:
-        super().__init__(shape=ONE_NODE)
+        super().__init__(shape=ONE_NODE, level=level)
         self.machines.static_configs |= WITH_AUTHORIZER
         self.machines.start()
         self.refusals: list[str] = []
         self.serve()
-        raised = self.root.ask(self.request("UpdateFeatures", "", feature="barnabas.level", max_version_level=level))
-        assert not raised.error_code, raised
 
     def serve(self) -> None:
         """Wait for the broker after its start."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 from typing import Any
 
 from barnabas.actors.kernel import Actor
+from barnabas.actors.levels import HIGHEST_LEVEL
 from barnabas.bench.kafka_connection import Closed
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world.listeners import SimulatedListener
@@ -26,8 +27,9 @@ HOST = "kafka-client"
 class KafkaCluster(Cluster):
     """A `Cluster` whose brokers serve Kafka clients. `limits` are fields of `Limits`."""
 
-    def __init__(self, seed: int = 1, *, shape: Shape | None = None, **limits: Any) -> None:
+    def __init__(self, seed: int = 1, *, shape: Shape | None = None, level: int = HIGHEST_LEVEL, **limits: Any) -> None:
         super().__init__(seed, shape=shape)
+        self.machines.first_level = level
         self.machines.serve_kafka(Limits(**limits))
         self.client(HOST, "nothing", _Idle())
         self.world.start(HOST)

@@ -249,7 +249,7 @@ def test_a_flexible_header_has_an_old_client_id_and_tags() -> None:
     assert header == Header(APIS[3], 9, 77, "me")
 
 
-@pytest.mark.parametrize(("key", "version"), [(0, 2), (0, 12), (1, 17), (7, 0), (-1, 0), (18, 5), (32767, 1)])
+@pytest.mark.parametrize(("key", "version"), [(0, 2), (0, 13), (1, 17), (7, 0), (-1, 0), (18, 5), (32767, 1)])
 def test_what_is_not_in_the_table_is_an_unknown_api(key: int, version: int) -> None:
     data = key.to_bytes(2, signed=True) + version.to_bytes(2) + (5).to_bytes(4) + b"\xff\xff"
     with pytest.raises(UnknownApi, match="is not served") as raised:

@@ -12,6 +12,7 @@ import pytest
 from barnabas.actors.broker import delete_records as deletions
 from barnabas.actors.broker import produce_purgatory, reads, writes
 from barnabas.actors.broker.served_partitions import ServedPartitions
+from barnabas.actors.broker.transactions import verifications
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.consume import Consumed, ConsumedPartition, FoundOffset, OffsetsFound
 from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
@@ -32,8 +33,10 @@ KNOWN_FROM = {  # API -> first version -> errors with which Kafka's brokers answ
     "Produce": {
         0: """CORRUPT_MESSAGE INVALID_PRODUCER_EPOCH INVALID_RECORD INVALID_REQUIRED_ACKS INVALID_TIMESTAMP
             INVALID_TOPIC_EXCEPTION MESSAGE_TOO_LARGE NOT_ENOUGH_REPLICAS OUT_OF_ORDER_SEQUENCE_NUMBER
-            NOT_ENOUGH_REPLICAS_AFTER_APPEND REQUEST_TIMED_OUT RECORD_LIST_TOO_LARGE UNKNOWN_PRODUCER_ID""",
+            NOT_ENOUGH_REPLICAS_AFTER_APPEND REQUEST_TIMED_OUT RECORD_LIST_TOO_LARGE UNKNOWN_PRODUCER_ID
+            INVALID_PRODUCER_ID_MAPPING INVALID_TXN_STATE POLICY_VIOLATION TRANSACTIONAL_ID_AUTHORIZATION_FAILED""",
         4: "KAFKA_STORAGE_ERROR",
+        11: "TRANSACTION_ABORTABLE",
     },
     "Fetch": {0: "OFFSET_OUT_OF_RANGE", 6: "KAFKA_STORAGE_ERROR", 13: "UNKNOWN_TOPIC_ID"},
     "ListOffsets": {0: "LEADER_NOT_AVAILABLE KAFKA_STORAGE_ERROR", 5: "OFFSET_NOT_AVAILABLE"},
@@ -49,7 +52,7 @@ def named_in(*sources) -> set[str]:
 
 EXCHANGES = {  # API -> the broker's errors, a request, the broker's answer and its part for one partition
     "Produce": (
-        named_in(writes, produce_purgatory),
+        named_in(writes, produce_purgatory, verifications) - {"PRODUCER_FENCED"},  # only the coordinator says this
         produce_request("t", batch(b"x")),
         Produced,
         ProducedBatch,

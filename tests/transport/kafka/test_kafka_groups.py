@@ -126,12 +126,6 @@ def test_a_coordinator_is_found_in_every_version(cluster: Cluster, client: Kafka
         assert [found.key for found in answer.coordinators] == ["g", "h"]
 
 
-def test_transactions_have_no_coordinator_yet(client: KafkaClient) -> None:
-    answer = client.ask(find_coordinator.FindCoordinatorRequest("t", key_type=1), 3)
-    assert answer.error_code == 31  # CLUSTER_AUTHORIZATION_FAILED
-    assert "no transactions" in answer.error_message
-
-
 @pytest.mark.parametrize("version", range(2))
 def test_a_member_is_told_what_to_read(
     client: KafkaClient, topic: metadata.MetadataResponseTopic, version: int

@@ -66,7 +66,7 @@ def test_versions_are_told_in_every_version(client: KafkaClient, version: int) -
     assert answer.error_code == NONE
     told = {line.api_key: (line.min_version, line.max_version) for line in answer.api_keys}
     assert told == {line.key: (line.least, line.newest) for line in shown()}
-    assert told[0] == (0, 11), "old librdkafka looks for Produce 0"
+    assert told[0] == (0, 12), "old librdkafka looks for Produce 0"
     assert {APIS[key].name for key in told} == set(SERVED)
 
 
@@ -280,7 +280,6 @@ def test_producers_get_identities_of_their_own(client: KafkaClient, version: int
     given = [client.ask(init_producer_id.InitProducerIdRequest(transactional_id=None), version) for _ in range(2)]
     assert [(answer.error_code, answer.producer_epoch) for answer in given] == [(NONE, 0)] * 2
     assert given[0].producer_id != given[1].producer_id
-    assert client.ask(init_producer_id.InitProducerIdRequest(transactional_id="t"), version).error_code == 53
 
 
 def test_an_idempotent_batch_is_taken_once(client: KafkaClient) -> None:

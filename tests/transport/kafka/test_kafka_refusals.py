@@ -7,12 +7,13 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
+from barnabas.cluster.config import local
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header
 from barnabas.transport.kafka.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.transport.kafka.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from barnabas.transport.kafka.refusal_log import LINES, RefusalLog
-from support.kafka_client import KafkaClient, batch
+from support.kafka_client import KafkaClient, batch, error_codes, produce_request
 from support.kafka_stand_in import soon
 
 confluent = pytest.importorskip("confluent_kafka")
@@ -25,7 +26,8 @@ REFUSED_RECORDS = {"small": 10, "compacted": 87, "__consumer_offsets": 17}  # to
 
 @pytest.fixture(scope="module")
 def servers() -> Iterator[str]:
-    with Cluster(brokers=1, isolation="thread") as cluster:
+    """The cluster has level 1, and so no transactions."""
+    with Cluster(config=local(1).with_level(1), isolation="thread") as cluster:
         cluster.create_topic("small", configs={"max.message.bytes": "500"})
         cluster.create_topic("compacted", configs={"cleanup.policy": "compact"})
         client = admin.AdminClient({"bootstrap.servers": cluster.kafka})
@@ -36,7 +38,7 @@ def servers() -> Iterator[str]:
 
 def test_librdkafka_gives_up_a_transactional_id_and_says_why(servers: str) -> None:
     producer = confluent.Producer({"bootstrap.servers": servers, "transactional.id": "payments"})
-    with pytest.raises(confluent.KafkaException, match="Barnabas has no transactions") as raised:
+    with pytest.raises(confluent.KafkaException, match="Transactions need cluster level 2") as raised:
         producer.init_transactions(TIMEOUT_S)
     assert raised.value.args[0].fatal()
 
@@ -64,15 +66,16 @@ def test_kafka_python_gives_up_a_transactional_id_and_names_it(servers: str) -> 
 
 
 def test_the_log_of_the_node_has_the_sentences_that_clients_drop() -> None:
-    with Cluster(brokers=1) as cluster, KafkaClient(cluster.kafka) as client:
+    with Cluster(config=local(1).with_level(1)) as cluster, KafkaClient(cluster.kafka) as client:
         cluster.create_topic("compacted", configs={"cleanup.policy": "compact"})
-        assert soon(lambda: client.produce("compacted", batch(b"x")).error_code == ErrorCode.INVALID_RECORD)
+        keyless = produce_request("compacted", batch(b"x"))
+        assert soon(lambda: error_codes(client.ask(keyless, 11)) == [ErrorCode.INVALID_RECORD])
         client.ask(FindCoordinatorRequest(key="payments", key_type=1), 1)
         client.ask(FindCoordinatorRequest(key="g"), 1)
         join = JoinGroupRequest("g", 3_000_000, protocol_type="consumer", protocols=[JoinGroupRequestProtocol("range")])
         assert soon(lambda: client.ask(join).error_code == ErrorCode.INVALID_SESSION_TIMEOUT, TIMEOUT_S)
         log = cluster.directory / "node-1" / "node.log"
-        assert soon(lambda: all(words in log.read_text() for words in ("needs keys", "no transactions", "1800000")))
+        assert soon(lambda: all(words in log.read_text() for words in ("needs keys", "level 2", "1800000")))
 
 
 def test_clients_can_neither_flood_the_log_nor_add_lines_to_it() -> None:

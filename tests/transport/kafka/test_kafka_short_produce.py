@@ -46,6 +46,7 @@ def frame_of(request, version=VERSIONS[0], correlation=1, client="test"):
 
 def usual(random, size):
     request = produce_request(random.choice(NAMES), records(size), random.randrange(3), random.choice([-1, 1]))
+    request.transactional_id = random.choice([None, None, "p", "é" * 4, "p" * 126])
     return frame_of(request, random.choice(VERSIONS), random.randrange(-(2**31), 2**31), random.choice(["", "é", "c"]))
 
 

@@ -31,9 +31,7 @@ _INSTEAD: dict[tuple[str, ErrorCode], tuple[float, ErrorCode]] = {
     ("Produce", ErrorCode.THROTTLING_QUOTA_EXCEEDED): (inf, ErrorCode.NOT_ENOUGH_REPLICAS),
     ("DeleteRecords", ErrorCode.THROTTLING_QUOTA_EXCEEDED): (inf, ErrorCode.REQUEST_TIMED_OUT),
     ("Produce", ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT): (inf, ErrorCode.INVALID_RECORD),
-    # The transaction coordinator has refused the first batch of a transaction (KIP-890).
-    ("Produce", ErrorCode.PRODUCER_FENCED): (inf, ErrorCode.INVALID_PRODUCER_EPOCH),
-    ("Produce", ErrorCode.CONCURRENT_TRANSACTIONS): (12, ErrorCode.NOT_ENOUGH_REPLICAS),
+    # The partition is not in the producer's transaction (KIP-890).
     ("Produce", ErrorCode.TRANSACTION_ABORTABLE): (11, ErrorCode.INVALID_TXN_STATE),
     ("Metadata", ErrorCode.LISTENER_NOT_FOUND): (6, ErrorCode.LEADER_NOT_AVAILABLE),
 }

@@ -50,6 +50,8 @@ async def _describe(name: str, context: RequestContext) -> TransactionState:
     await context.next_turn()
     if not context.authorize(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, name):
         return TransactionState(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, name)
+    if not name:
+        return TransactionState(ErrorCode.INVALID_REQUEST, name)
     if context.view.topic(TRANSACTIONS) is None:
         return TransactionState(ErrorCode.NOT_COORDINATOR, name)
     answer = await context.ask(TRANSACTION_COORDINATOR, DescribeTransaction(context.number, name), TransactionsListed)

@@ -45,7 +45,7 @@ KIP_890_FROM = 5
 """The first version of EndTxn that raises the epoch, and of TxnOffsetCommit that adds its group."""
 
 _FENCED_FROM = {"InitProducerId": 4, "AddPartitionsToTxn": 2, "AddOffsetsToTxn": 2, "EndTxn": 2}
-_ABORTABLE_FROM = {"InitProducerId": 5, "AddOffsetsToTxn": 4, "EndTxn": 4, "TxnOffsetCommit": 4}
+_ABORTABLE_FROM = 4  # of TxnOffsetCommit; the other APIs never get this error
 
 
 async def init_transactions(request: InitProducerIdRequest, context: RequestContext) -> InitProducerIdResponse:
@@ -147,6 +147,8 @@ async def txn_offset_commit(request: TxnOffsetCommitRequest, context: RequestCon
 
 async def _ask(request: TransactionRequest, context: RequestContext) -> tuple[ErrorCode, int, int]:
     """Ask the transaction coordinator of this broker. Returns the error, the producer id and the epoch."""
+    if not request.transactional_id:
+        return ErrorCode.INVALID_REQUEST, -1, -1
     if context.view.topic(TRANSACTIONS) is None:
         return ErrorCode.NOT_COORDINATOR, -1, -1
     answer = await context.ask(TRANSACTION_COORDINATOR, request, TransactionAnswer)
@@ -162,10 +164,8 @@ def _known_error(error: ErrorCode, request: Header) -> ErrorCode:
     match error:
         case ErrorCode.PRODUCER_FENCED if version < _FENCED_FROM.get(api, inf):
             return ErrorCode.INVALID_PRODUCER_EPOCH
-        case ErrorCode.TRANSACTION_ABORTABLE if version < _ABORTABLE_FROM.get(api, inf):
+        case ErrorCode.TRANSACTION_ABORTABLE if version < _ABORTABLE_FROM:
             return ErrorCode.INVALID_TXN_STATE
-        case ErrorCode.REQUEST_TIMED_OUT:
-            return ErrorCode.COORDINATOR_NOT_AVAILABLE
         case ErrorCode.STALE_MEMBER_EPOCH:
             return ErrorCode.ILLEGAL_GENERATION
         case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if api == "TxnOffsetCommit" and version < 2:  # KAFKA-7296

@@ -13,6 +13,7 @@ from barnabas.client.acls import acls_for
 from barnabas.transport.kafka import dispatcher
 from barnabas.transport.kafka.access.rules import RULES
 from barnabas.transport.kafka.messages.fetch import ReplicaState
+from barnabas.transport.kafka.messages.init_producer_id import InitProducerIdRequest
 from barnabas.transport.kafka.metadata_view import topic_id_of
 from barnabas.transport.kafka.supported_apis import SERVED
 from support.kafka_client import batch, error_codes, values
@@ -21,7 +22,7 @@ from support.worlds.acl_world import VALUES, AclCluster
 PRINCIPALS = runpy.run_path(str(Path(__file__).resolve().parents[4] / "tools/kafka_conformance/principals.py"))
 NEEDED = PRINCIPALS["NEEDED"]
 LOGIN = {"SaslHandshake", "SaslAuthenticate"}
-NO_TOPIC, NO_GROUP, NO_CLUSTER = DENIED = (29, 30, 31)
+NO_TOPIC, NO_GROUP, NO_CLUSTER, NO_TRANSACTIONAL_ID = DENIED = (29, 30, 31, 53)
 LISTS = {"topics": None, "topic_partitions": None}  # with these fields, a request asks for everything
 RECORDS = VALUES["records"]
 
@@ -37,13 +38,17 @@ def succeeds(cluster, client, request, version=-1):
 
 @pytest.fixture
 def cluster():
-    """`sales` and `wages` have a record, and offsets of the group `audit`. The group `payroll` reads `wages`."""
+    """`sales` and `wages` have a record, and offsets of the group `audit`. The group `payroll` reads `wages`.
+    There is the transactional id `payments`.
+    """
     cluster = AclCluster()
     succeeds(cluster, cluster.root, cluster.request("FindCoordinator", "", "audit"))
     for topic in ("sales", "wages"):
         for api in ("CreateTopics", "Produce", "OffsetCommit"):
             succeeds(cluster, cluster.root, cluster.request(api, topic, "audit"))
     succeeds(cluster, cluster.root, cluster.request("ConsumerGroupHeartbeat", "wages", "payroll"))
+    succeeds(cluster, cluster.root, cluster.request("FindCoordinator", "", "payments", key_type=1))
+    succeeds(cluster, cluster.root, InitProducerIdRequest("payments", 60_000))
     cluster.grant(acls_for("eve", "read", topic="wages"))
     succeeds(cluster, cluster.root, cluster.request("AlterUserScramCredentials", "eve"))
     succeeds(cluster, cluster.root, cluster.request("AlterClientQuotas", ""))
@@ -73,7 +78,7 @@ def test_each_served_api_has_a_rule_and_its_least_rights_in_the_tests():
 
 def test_a_client_without_acls_changes_nothing_and_learns_no_name(cluster):
     before, client = state_of(cluster), cluster.connect_as("mallory")
-    secrets = ("sales", "wages", "audit", "payroll", "eve", "__consumer_offsets")
+    secrets = ("sales", "wages", "audit", "payroll", "eve", "payments", "__consumer_offsets")
     for api, version in [(name, each) for name in NEEDED for each in versions(name)]:
 
         def answer(topic, group, api=api, version=version, **values):
@@ -100,7 +105,7 @@ def test_a_client_without_acls_changes_nothing_and_learns_no_name(cluster):
 def test_the_least_acls_suffice_and_each_is_needed_on_an_open_connection(cluster, api):
     topic = "fresh" if api == "CreateTopics" else "wages"
     group = "payroll" if api.startswith("ConsumerGroup") else "audit"
-    names = {PRINCIPALS["TOPIC"]: topic, PRINCIPALS["GROUP"]: group}
+    names = {PRINCIPALS["TOPIC"]: topic, PRINCIPALS["GROUP"]: group, PRINCIPALS["TRANSACTIONAL_ID"]: "payments"}
     acls = [
         replace(acl, name=names.get(acl.resource_type, acl.name)) for acl in PRINCIPALS["acls_of"]("ada", NEEDED[api])
     ]
@@ -110,8 +115,8 @@ def test_the_least_acls_suffice_and_each_is_needed_on_an_open_connection(cluster
         cluster.revoke([acl])
         cluster.refusals.clear()
         answer = client.ask(request)
-        if api == "ListGroups":
-            assert not answer.groups and not cluster.refusals
+        if api in ("ListGroups", "ListTransactions"):
+            assert not (answer.groups if api == "ListGroups" else answer.transaction_states) and not cluster.refusals
         else:
             assert set(error_codes(answer)) & set(DENIED), answer
             assert cluster.refusals and all(
@@ -122,6 +127,7 @@ def test_the_least_acls_suffice_and_each_is_needed_on_an_open_connection(cluster
     answer = client.ask(request)
     assert not set(error_codes(answer)) & set(DENIED) and not cluster.refusals, answer
     assert api != "ListGroups" or [listed.group_id for listed in answer.groups] == ["audit"]
+    assert api != "ListTransactions" or [one.transactional_id for one in answer.transaction_states] == ["payments"]
 
 
 @pytest.mark.parametrize(
@@ -213,6 +219,33 @@ def test_a_config_resource_and_a_coordinator_key_are_checked_by_their_type(clust
     for version in (3, 4):
         assert 53 in error_codes(client.ask(cluster.request("FindCoordinator", "", "audit", key_type=1), version))
     assert "may not DESCRIBE transactional id 'audit'" in cluster.refusals[-1]
+
+
+# --- Transactions
+
+
+def test_a_transaction_gets_and_shows_only_the_topics_of_its_client(cluster):
+    given, client = cluster.root.ask(InitProducerIdRequest("payments", 60_000)), cluster.connect_as("ada")
+    cluster.grant(acls_for("ada", "write", topic="sales", transactional_id="payments"))
+    producer = {"v3_and_below_producer_id": given.producer_id, "v3_and_below_producer_epoch": given.producer_epoch}
+    both = cluster.request("AddPartitionsToTxn", "sales", **producer)
+    both.v3_and_below_topics += cluster.request("AddPartitionsToTxn", "wages").v3_and_below_topics
+
+    def topics(asker):
+        [found] = asker.ask(cluster.request("DescribeTransactions", "")).transaction_states
+        return [each.topic for each in found.topics]
+
+    assert error_codes(client.ask(both)) == [55, NO_TOPIC] and topics(cluster.root) == []  # OPERATION_NOT_ATTEMPTED
+    assert error_codes(cluster.root.ask(both)) == [0, 0]
+    assert (topics(cluster.root), topics(client)) == (["sales", "wages"], ["sales"])
+
+
+@pytest.mark.parametrize("version", [8, 12], ids=["general path", "short path"])
+def test_produce_needs_the_right_to_its_transactional_id(cluster, version):
+    cluster.grant(acls_for("ada", "write", topic="sales", transactional_id="payments"))
+    client = cluster.connect_as("ada")
+    for name, error in (("payments", 0), ("other", NO_TRANSACTIONAL_ID)):
+        assert error_codes(client.ask(cluster.request("Produce", "sales", transactional_id=name), version)) == [error]
 
 
 # --- Records
