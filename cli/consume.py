@@ -4,6 +4,7 @@ import argparse
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from .common.arguments import Commands, WrongUsage, access_of, add_cluster, admin_of, positive, seconds, whole
@@ -59,6 +60,12 @@ def register(commands: Commands) -> None:
         metavar="N",
         help="only this partition; may be repeated (default: all)",
     )
+    where.add_argument(
+        "--isolation",
+        choices=("uncommitted", "committed"),
+        default="uncommitted",
+        help="committed: skip aborted transactions, and stop at open ones (default: uncommitted)",
+    )
     consume.add_argument(
         "--group",
         metavar="GROUP",
@@ -103,14 +110,14 @@ def run_consume(arguments: argparse.Namespace) -> int:
         line = decoding(arguments, line)
     from ..client import Consumer
 
+    create = partial(Consumer, access, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS, isolation=arguments.isolation)
     if arguments.group is not None:
-        topic, group = arguments.topic, arguments.group
-        consumer = Consumer(access, topic, group=group, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
+        consumer = create(arguments.topic, group=arguments.group)
     elif arguments.partition is None:
-        consumer = Consumer(access, arguments.topic, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
+        consumer = create(arguments.topic)
     else:
         places = [(arguments.topic, partition) for partition in dict.fromkeys(arguments.partition)]
-        consumer = Consumer(access, assignments=places, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS)
+        consumer = create(assignments=places)
     from ..client.errors import OffsetOutOfRange
 
     try:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, seconds
 from .common.time_arguments import EXPECTED, moment
+from .transactions import open_in
 
 if TYPE_CHECKING:
     from ..actors.messages.group_admin import GroupDescription, MemberDescription
@@ -122,6 +123,8 @@ def run_describe(arguments: argparse.Namespace) -> int:
             (admin.describe_group(name, timeout=arguments.timeout), admin.group_lags(name, timeout=arguments.timeout))
             for name in names
         ]
+        held = [(row.topic, row.partition) for _, rows in found for row in rows if row.held_at is not None]
+        transactions = {} if arguments.json else open_in(admin, held, arguments.timeout)
     if arguments.json:
         as_json([_plain(description, rows) for description, rows in found])
     elif not found:
@@ -129,6 +132,11 @@ def run_describe(arguments: argparse.Namespace) -> int:
     else:
         for description, rows in found:
             _show(description, rows)
+            for row in rows:
+                if row.held_at is not None:
+                    which = transactions.get((row.topic, row.partition))
+                    what = f"{row.topic}-{row.partition}: an open transaction holds readers of committed records back"
+                    print(f"{what} at offset {row.held_at}{f' (open: {which})' if which else ''}")
     return 0
 
 

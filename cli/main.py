@@ -30,9 +30,9 @@ and BARNABAS_ACCESS, or in ./barnabas-data. `barnabas COMMAND --help` shows opti
 TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
-    "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "schemas", "delete_records",
-    "security", "access", "brokers", "reassign", "elections", "events", "explain", "trace", "dashboard",
-    "chaos.command", "verify", "simulate.command", "demo", "learn", "bench", "completion",
+    "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "transactions", "schemas",
+    "delete_records", "security", "access", "brokers", "reassign", "elections", "events", "explain", "trace",
+    "dashboard", "chaos.command", "verify", "simulate.command", "demo", "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
 _OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "schema": "schemas", "topic": "topics"}

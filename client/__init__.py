@@ -50,6 +50,8 @@ if TYPE_CHECKING:
     from .fetch_buffer import ConsumerRecord as ConsumerRecord
     from .fetch_buffer import TopicPartition as TopicPartition
     from .group_admin import GroupLag as GroupLag
+    from .internals.transaction_admin import TransactionDetails as TransactionDetails
+    from .internals.transaction_admin import TransactionListing as TransactionListing
     from .producer import Producer as Producer
     from .runtime import Runtime as Runtime
     from .transaction import Transaction as Transaction
@@ -97,6 +99,8 @@ _HOMES = {
     "TopicPartition": ".fetch_buffer",
     "TopicPartitions": "..actors.messages.groups",
     "Transaction": ".transaction",
+    "TransactionDetails": ".internals.transaction_admin",
+    "TransactionListing": ".internals.transaction_admin",
     "UserDescription": "..actors.messages.security",
     "acls_for": ".acls",
 }

@@ -11,6 +11,7 @@ from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
 from .admin_security import AdminSecurity
+from .admin_transactions import AdminTransactions
 from .arguments import ConfigValue
 from .internals.admin_core import broker_name, config_changes
 from .internals.core import wait_for_steps
@@ -18,7 +19,7 @@ from .internals.signatures import checked
 
 
 @checked()
-class Admin(AdminGroups, AdminSecurity):
+class Admin(AdminGroups, AdminTransactions, AdminSecurity):
     """The blocking admin client. Several threads may share one. After a fork the child process needs a new one.
 
     `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `access` is the

@@ -16,12 +16,13 @@ from ..actors.messages.envelope import Partition, TopicId
 from .arguments import ConfigValue
 from .asyncio_admin_groups import AsyncAdminGroups
 from .asyncio_admin_security import AsyncAdminSecurity
+from .asyncio_admin_transactions import AsyncAdminTransactions
 from .internals.admin_core import broker_name, config_changes
 from .internals.signatures import checked
 
 
 @checked()
-class AsyncAdmin(AsyncAdminGroups, AsyncAdminSecurity):
+class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity):
     """The admin client for asyncio. Arguments, results and exceptions are those of `Admin`.
 
     A client belongs to the event loop that first used it. After a fork the child process needs a new one. Cancelling a

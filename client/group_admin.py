@@ -47,7 +47,8 @@ class GroupLag(NamedTuple):
     """The lag of a group in one partition. `end` is the offset after the last committed record.
 
     `committed` is None if the group has not committed an offset there, and `end` is None if the partition has no
-    leader; then `lag` is None too. `member` is "" if no member reads the partition.
+    leader; then `lag` is None too. `member` is "" if no member reads the partition. `held_at` is the last stable
+    offset if an open transaction stops readers of committed records before `end`, otherwise None.
     """
 
     topic: str
@@ -59,6 +60,7 @@ class GroupLag(NamedTuple):
     client_id: str
     host: str
     metadata: str = ""
+    held_at: int | None = None
 
 
 class GroupAdmin(AdminCore):
@@ -71,8 +73,13 @@ class GroupAdmin(AdminCore):
         committed = yield from self._committed_offsets(group, timeout)
         cluster = yield from self._describe_cluster(timeout)
         places = of_interest(description, committed, cluster)
-        ends = yield from self._log_offsets(queries_at(with_leader(places, cluster), "latest"), timeout)
-        return lags(description, places, committed, ends)
+        latest = queries_at(with_leader(places, cluster), "latest")
+        ends = yield from self._log_offsets(latest, timeout)
+        # Asked second, so that records which arrive in between do not look like an open transaction.
+        stable = yield from self._log_offsets(latest, timeout, read_committed=True)
+        held = {at: offset for at, offset in stable.items() if offset < ends[at]}
+        rows = lags(description, places, committed, ends)
+        return [row._replace(held_at=held.get(TopicPartition(row.topic, row.partition))) for row in rows]
 
     def _group_offsets(self, group: str, timeout: float) -> Steps[dict[TopicPartition, int]]:
         committed = yield from self._committed_offsets(group, timeout)
@@ -183,14 +190,14 @@ class GroupAdmin(AdminCore):
         )
 
     def _log_offsets(
-        self, queries: Mapping[tuple[str, int], int], timeout: float
+        self, queries: Mapping[tuple[str, int], int], timeout: float, *, read_committed: bool = False
     ) -> PendingRequest[dict[TopicPartition, int]]:
         def read(answer: object) -> dict[TopicPartition, int]:
             assert isinstance(answer, OffsetsLookedUp), "a lookup of offsets is answered with offsets"
             return {TopicPartition(*at): offset for at, (offset, _) in answer.found.items()}
 
         asked = [(topic, index, when) for (topic, index), when in queries.items()]
-        return self._ask(lambda reply: LookUp(reply, asked, int(timeout * 1000)), timeout, read)
+        return self._ask(lambda reply: LookUp(reply, asked, int(timeout * 1000), read_committed), timeout, read)
 
 
 def names_of(description: Described) -> dict[TopicId, str]:

@@ -67,6 +67,8 @@ def _key(event: RecordedEvent) -> tuple[object, ...] | None:
             return event.event, fields.get("before"), fields.get("leader"), event.cause
         case "BecameLeader":
             return event.event, fields.get("broker"), event.cause
+        case "TransactionHoldsReaders":
+            return event.event, fields.get("transactional_id")
         case "IsrChanged":
             left, joined = _moves(event)
             return (
@@ -95,6 +97,8 @@ def _passage(group: list[RecordedEvent]) -> EventSummary:
             sentence = f"broker {fields.get('leader')} leads {many}{'' if before == -1 else f' after broker {before}'}"
         case "BecameLeader":
             sentence = f"broker {fields.get('broker')} leads {many}"
+        case "TransactionHoldsReaders":
+            sentence = f"the transaction of {fields.get('transactional_id')!r} holds back the readers of {many}"
         case _:
             left, joined = _moves(first)
             moves = [f"{_brokers(joined)} joined the ISR"] if joined else []

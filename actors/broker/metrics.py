@@ -89,6 +89,7 @@ def _ends(replica: Replica) -> _Ends:
 def _measure(replica: Replica) -> ReplicaMeasure:
     leading, epoch, start, end, durable, hw, _ = _ends(replica)
     log = replica.log
+    stable = log.last_stable(hw) if replica.readable_hw >= 0 else hw
     return ReplicaMeasure(
         partition=replica.partition,
         leading=leading,
@@ -101,4 +102,5 @@ def _measure(replica: Replica) -> ReplicaMeasure:
         bytes_in=log.bytes_in,
         bytes_out=replica.bytes_out,
         records_out=replica.records_out,
+        held_at=stable if stable < hw else -1,
     )

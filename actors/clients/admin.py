@@ -47,6 +47,7 @@ from ..messages.envelope import Denied, PeerBack, PeerGone, TopicId
 from ..messages.group_admin import GroupsListed
 from ..messages.groups import GroupReply
 from ..messages.leadership import Leadership, LeadershipUpdate
+from ..messages.transactions import TransactionAnswer, TransactionsListed
 from ..metadata.authorizer import NO_AUTHORIZER
 from .commands import (
     AlterCluster,
@@ -204,7 +205,9 @@ class AdminActor(Actor):
                 self._groups.ask(message, ctx)
             case GroupReply():
                 self._groups.on_reply(message, ctx)
-            case GroupsListed():
+            case TransactionAnswer():
+                self._groups.on_reply(message, ctx)
+            case GroupsListed() | TransactionsListed():
                 self._groups.on_listed(sender, message, ctx)
             case CoordinatorsFound():
                 self._groups.on_found(message, ctx)

@@ -246,6 +246,7 @@ class LookUp(ClientCommand, frozen=True):
     token: object
     queries: Sequence[tuple[str, int, int]]
     timeout_ms: int
+    read_committed: bool = False  # the logs end at their last stable offsets
 
 
 # --- To an admin --------------------------------------------------------------------------------------------------
@@ -326,3 +327,4 @@ class AskAllCoordinators(ClientCommand, frozen=True):
     states: list[str]
     kinds: list[str]
     timeout_ms: int = 30_000
+    transactions: bool = False  # list all transactional ids instead

@@ -8,6 +8,7 @@ To list all groups, the client asks all brokers, since each coordinator knows on
 when every leader of a partition of the group topic has answered. If one of these partitions gets a new leader, the
 client starts again: a group may have moved from a broker that was not asked yet to one that has already answered.
 While the topic does not exist there are no groups, so the client does not wait for a broker that may be dead.
+Transactional ids are listed in the same way.
 """
 
 from __future__ import annotations
@@ -21,11 +22,18 @@ from ..errors import ErrorCode
 from ..kernel import Address, Context, Message, Millis, Timer, address, node_of
 from ..messages.coordinators import CoordinatorKind, CoordinatorsFound
 from ..messages.envelope import Denied, Partition
-from ..messages.group_admin import DeleteGroup, GroupListing, GroupsListed, ListGroups
+from ..messages.group_admin import DeleteGroup, GroupsListed, ListGroups
 from ..messages.groups import GroupReply, GroupRequest
 from ..messages.offsets import OffsetsFetched
-from ..messages.transactions import EndTransaction, TransactionAnswer, TransactionRequest, TransactionsListed
-from ..metadata.internal_topics import GROUP_OFFSETS, internal_topic
+from ..messages.transactions import (
+    AbortTransaction,
+    EndTransaction,
+    ListTransactions,
+    TransactionAnswer,
+    TransactionRequest,
+    TransactionsListed,
+)
+from ..metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS, internal_topic
 from .commands import AskAllCoordinators, AskCoordinator, Failure, Why
 from .coordinator_discovery import CoordinatorDiscovery
 from .leadership_cache import LeadershipCache, backoff_ms
@@ -88,14 +96,15 @@ class _PendingRequest:
 
 
 class _PendingListing:
-    """A request to all brokers for their groups."""
+    """A request to all brokers for their groups, or for their transactional ids."""
 
     def __init__(self, command: AskAllCoordinators, leadership: LeadershipCache, now: Millis) -> None:
         self.command = command
+        self.topic = TRANSACTIONS if command.transactions else GROUP_OFFSETS
         self.earlier_request = leadership.last_request  # its answer may be older than the first group
         self.deadline = Millis(now + command.timeout_ms)
         self.attempt = 0
-        self.listings: dict[str, list[GroupListing]] = {}  # the answers by node
+        self.listings: dict[str, GroupsListed | TransactionsListed] = {}  # the answers by node
 
 
 class CoordinatorRequests:
@@ -120,7 +129,7 @@ class CoordinatorRequests:
             pending.discovery.start(ctx)
         else:
             pending = _PendingListing(command, self._leadership, ctx.now)
-            self._leadership.want(GROUP_OFFSETS, ctx)
+            self._leadership.want(pending.topic, ctx)
         self._pending[self._next_id] = pending
         self._attempt(self._next_id, ctx)
 
@@ -134,14 +143,14 @@ class CoordinatorRequests:
 
     def on_leadership_change(self, partitions: Sequence[Partition], ctx: Context) -> None:
         """Partitions have new leaders: send requests that wait for a replaced coordinator to the new one."""
-        known = self._leadership.topics.get(GROUP_OFFSETS)
-        coordinators = known is not None and any(partition.topic == known.id for partition in partitions)
         for number, pending in [*self._pending.items()]:
             if isinstance(pending, _PendingRequest):
                 route = pending.discovery.route()
                 if pending.awaited_node is None or (route is not None and route.to != pending.awaited_node):
                     self._attempt(number, ctx)
-            elif coordinators or not pending.listings:
+                continue
+            known = self._leadership.topics.get(pending.topic)
+            if not pending.listings or (known is not None and any(moved.topic == known.id for moved in partitions)):
                 pending.listings.clear()
                 self._attempt(number, ctx)
 
@@ -197,6 +206,8 @@ class CoordinatorRequests:
             # An earlier attempt may have ended the transaction before its producer was fenced or its id expired.
             ended = isinstance(pending.command.request, EndTransaction) and error is not ErrorCode.INVALID_TXN_STATE
             why = Why.UNKNOWN_OUTCOME if ended and pending.attempt > 1 else Why.REFUSED
+            if isinstance(pending.command.request, AbortTransaction) and pending.outcome_unknown:
+                why, sentence = Why.UNKNOWN_OUTCOME, f"{sentence} An unanswered attempt may have aborted it."
             self._fail(reply.id, Failure(why, sentence, reply.error), ctx)
 
     def on_denied(self, denial: Denied, ctx: Context) -> None:
@@ -204,20 +215,22 @@ class CoordinatorRequests:
         if denial.id in self._pending:
             self._fail(denial.id, Failure(Why.REFUSED, denial.reason, denial.error), ctx)
 
-    def on_listed(self, sender: Address, reply: GroupsListed, ctx: Context) -> None:
-        """Handle the list of the groups of one broker."""
+    def on_listed(self, sender: Address, reply: GroupsListed | TransactionsListed, ctx: Context) -> None:
+        """Handle the list of one broker, or the description of a transactional id."""
         pending = self._pending.get(reply.id)
         if not isinstance(pending, _PendingListing):
+            if isinstance(reply, TransactionsListed):
+                self.on_reply(reply, ctx)
             return
         if reply.error is not ErrorCode.NONE:
             self._retry_in(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
-        pending.listings[node_of(sender)] = reply.groups
+        pending.listings[node_of(sender)] = reply
         if self._has_all_listings(pending):
             self._finish_listing(reply.id, pending, ctx)
 
     def _has_all_listings(self, gathering: _PendingListing) -> bool:
-        known = self._leadership.topics.get(GROUP_OFFSETS)
+        known = self._leadership.topics.get(gathering.topic)
         if known is None:
             return gathering.listings.keys() >= {*self._leadership.brokers.values()}
         routes = [self._leadership.route(Partition(known.id, index)) for index in range(known.partitions)]
@@ -231,7 +244,7 @@ class CoordinatorRequests:
             self._fail(number, self._timeout_failure(pending), ctx)
         elif isinstance(pending, _PendingRequest):
             self._send_to_coordinator(number, pending, ctx)
-        elif pending.listings and self._leadership.missing_after(pending.earlier_request, GROUP_OFFSETS):
+        elif pending.listings and self._leadership.missing_after(pending.earlier_request, pending.topic):
             self._finish_listing(number, pending, ctx)
         else:
             self._request_listings(number, pending, ctx)
@@ -253,13 +266,15 @@ class CoordinatorRequests:
         self._retry_in(number, ANSWER_MS, ctx)
 
     def _request_listings(self, number: int, gathering: _PendingListing, ctx: Context) -> None:
-        topic = internal_topic(GROUP_OFFSETS)
+        topic = internal_topic(gathering.topic)
         assert topic is not None, "the name belongs to an internal topic"
-        brokers = self._leadership.brokers
+        brokers, command = self._leadership.brokers, gathering.command
+        request = (
+            ListTransactions(number) if command.transactions else ListGroups(number, command.states, command.kinds)
+        )
         for broker in sorted(brokers):
             if brokers[broker] not in gathering.listings:
-                command = gathering.command
-                ctx.send(address(brokers[broker], topic.actor), ListGroups(number, command.states, command.kinds))
+                ctx.send(address(brokers[broker], topic.actor), request)
         gathering.attempt += 1
         self._retry_in(number, backoff_ms(gathering.attempt + 2, ctx), ctx)
 
@@ -271,9 +286,15 @@ class CoordinatorRequests:
 
     def _finish_listing(self, number: int, pending: _PendingListing, ctx: Context) -> None:
         self._remove_pending(number, ctx)
-        groups = [group for node in sorted(pending.listings) for group in pending.listings[node]]
-        groups.sort(key=lambda group: group.group)
-        self._callbacks.answered(pending.command.token, GroupsListed(number, ErrorCode.NONE, groups))
+        answers, token = [pending.listings[node] for node in sorted(pending.listings)], pending.command.token
+        if pending.command.transactions:
+            ids = [one for answer in answers if isinstance(answer, TransactionsListed) for one in answer.transactions]
+            ids.sort(key=lambda one: one.transactional_id)
+            self._callbacks.answered(token, TransactionsListed(number, ErrorCode.NONE, ids))
+        else:
+            groups = [group for answer in answers if isinstance(answer, GroupsListed) for group in answer.groups]
+            groups.sort(key=lambda group: group.group)
+            self._callbacks.answered(token, GroupsListed(number, ErrorCode.NONE, groups))
 
     def _remove_pending(self, number: int, ctx: Context) -> None:
         del self._pending[number]
@@ -288,7 +309,8 @@ class CoordinatorRequests:
         if not self._leadership.answered:
             return self._leadership.unreachable()
         if isinstance(pending, _PendingListing):
-            return Failure(Why.TIMED_OUT, "not every broker listed its groups in time: try again")
+            what = "transactions" if pending.command.transactions else "groups"
+            return Failure(Why.TIMED_OUT, f"not every broker listed its {what} in time: try again")
         return Failure(
             Why.TIMED_OUT, f"the coordinator of {pending.subject} did not answer in time: are enough brokers up?"
         )

@@ -30,7 +30,18 @@ class LookupDue(Timer, frozen=True):
 class OffsetLookupRequest:
     """A query for one offset of a partition: the start, the end, or by timestamp."""
 
-    __slots__ = ("attempt", "deadline", "index", "known_by", "next_at", "owner", "partition", "timestamp", "topic")
+    __slots__ = (
+        "attempt",
+        "deadline",
+        "index",
+        "known_by",
+        "next_at",
+        "owner",
+        "partition",
+        "read_committed",
+        "timestamp",
+        "topic",
+    )
 
     def __init__(
         self,
@@ -49,7 +60,11 @@ class OffsetLookupRequest:
         self.known_by = known_by  # when to report that an unknown partition does not exist; None: at the deadline
         self.next_at = Millis(0)  # when to ask (again)
         self.attempt = 0
+        self.read_committed = False  # for a client that does not always read committed
         self.partition: Partition | None = None  # as in the last request
+
+
+_Requests = dict[tuple[Address, bool], tuple[list[OffsetLookupRequest], list[OffsetQuery]]]  # by leader and isolation
 
 
 class OffsetLookupResult(NamedTuple):
@@ -114,7 +129,7 @@ class OffsetLookup:
             return []
         late: list[OffsetLookupRequest] = []
         times: list[Millis] = []
-        requests: dict[Address, tuple[list[OffsetLookupRequest], list[OffsetQuery]]] = {}
+        requests: _Requests = {}
         for queries in self._queries.values():
             for query in queries:
                 if self._is_expired(query, ctx.now):
@@ -127,10 +142,10 @@ class OffsetLookup:
                     times.append(query.deadline)
                 if query.known_by is not None and self._partition_is_unknown(query):
                     times.append(query.known_by)
-        for to, (asked, wire) in requests.items():
+        for (to, read_committed), (asked, wire) in requests.items():
             self._next_id += 1
             self._in_flight[self._next_id] = asked
-            ctx.send(to, FindOffsets(self._next_id, wire, self._read_committed))
+            ctx.send(to, FindOffsets(self._next_id, wire, read_committed))
         for query in late:
             self._drop(query)
         if times:
@@ -141,7 +156,7 @@ class OffsetLookup:
     def _ask_leader(
         self,
         query: OffsetLookupRequest,
-        requests: dict[Address, tuple[list[OffsetLookupRequest], list[OffsetQuery]]],
+        requests: _Requests,
         ctx: Context,
     ) -> None:
         """Add a query to the request for its leader. A query without a leader waits for `on_leadership_change`."""
@@ -157,7 +172,7 @@ class OffsetLookup:
             return
         query.partition = partition
         query.next_at = Millis(ctx.now + self._timeout_ms)
-        asked, wire = requests.setdefault(route.to, ([], []))
+        asked, wire = requests.setdefault((route.to, self._read_committed or query.read_committed), ([], []))
         asked.append(query)
         wire.append(OffsetQuery(partition, route.epoch, query.timestamp))
 

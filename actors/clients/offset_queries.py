@@ -57,6 +57,8 @@ class OffsetQueries:
             OffsetLookupRequest(asked, topic, index, timestamp, deadline, known_by if may_appear(topic) else ctx.now)
             for topic, index, timestamp in command.queries
         ]
+        for query in queries:
+            query.read_committed = command.read_committed
         self._lookup.ask(queries, ctx)
 
     def drain(self, answer: OffsetLookupResult) -> bool:

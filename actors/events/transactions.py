@@ -20,6 +20,17 @@ class TransactionsLoaded(Event, frozen=True):
         )
 
 
+class TransactionHoldsReaders(Event, frozen=True):
+    """A transaction with records in this partition has been open for some seconds, and for a tenth of its timeout."""
+
+    transactional_id: str
+    partition: str
+    open_ms: int
+
+    def sentence(self) -> str:
+        return f"the transaction of {self.transactional_id!r} holds back the readers of {self.partition}"
+
+
 class TransactionAborted(Event, frozen=True):
     """The coordinator aborted a transaction: after its timeout, for a new producer, or for an administrator."""
 

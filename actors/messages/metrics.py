@@ -39,6 +39,7 @@ class ReplicaMeasure(Part, frozen=True):
     bytes_in: int
     bytes_out: int
     records_out: int
+    held_at: int = -1  # a leader's last stable offset, if it is below `hw`
 
 
 class Measured(Message, frozen=True):

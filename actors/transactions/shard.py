@@ -18,8 +18,10 @@ from ..coordinator.runtime import DeferredReply
 from ..coordinator.shard import Shard
 from ..coordinator.transaction_lookup import producer_id_at
 from ..errors import ErrorCode
+from ..events.transactions import TransactionHoldsReaders
 from ..kernel import Address, Context, Millis
 from ..messages.coordinator_logs import TermBegan
+from ..messages.envelope import Partition
 from ..messages.produce import Produced
 from ..messages.transactions import (
     CheckTransaction,
@@ -65,6 +67,7 @@ class TransactionShard(Shard):
         self._held: dict[str, list[tuple[Address, Request]]] = {}
         self._held_until: Deadlines[str] = Deadlines()
         self._held_count = 0
+        self._reported: dict[str, set[Partition]] = {}  # where an open transaction is known to hold readers back
         self.ending = 0  # the number of decided transactions that are not complete
 
     # --- Inputs ---
@@ -152,6 +155,8 @@ class TransactionShard(Shard):
         if isinstance(request, CheckTransaction):
             name = self.transactions.id_of_producer.get(request.producer_id, "")
             decision = self._decider(name, ctx).check(request)
+            if request.partition is not None and decision.answer and decision.answer.error is ErrorCode.NONE:
+                self._report_holding(name, request.partition, ctx)
         else:
             name = request.transactional_id
             decision = self._decider(name, ctx).decide(request)
@@ -167,6 +172,17 @@ class TransactionShard(Shard):
                 self._hold(sender, request, ctx)
 
         self._write(decision, done, ctx)
+
+    def _report_holding(self, name: str, partition: Partition, ctx: Context) -> None:
+        """A leader has asked about a transaction that has been open there for some seconds."""
+        one = self.transactions.by_id[name]
+        open_ms = one.timeout_ms - _left_ms(one.timeout_ms, one.started_ms, ctx)
+        known = partition in self._reported.get(name, ())
+        if one.state is TransactionState.ONGOING and 10 * open_ms >= one.timeout_ms and not known:
+            self._reported.setdefault(name, set()).add(partition)
+            cause = f"its producer has not ended it; it times out after {one.timeout_ms / 1000:g} s"
+            where = self._metadata.image.name(partition)
+            ctx.emit(TransactionHoldsReaders(transactional_id=name, partition=where, open_ms=open_ms, cause=cause))
 
     def _overdue(self, name: str, frozen: bool, ctx: Context) -> None:
         one = self.transactions.by_id.get(name)
@@ -215,6 +231,7 @@ class TransactionShard(Shard):
             self._deadlines.drop(name)
         elif one.state in DECIDED:
             self._deadlines.drop(name)
+            self._reported.pop(name, None)
             self._uncommitted.append((self.log.end, name))
             self.ending += 1
         else:

@@ -41,6 +41,7 @@ from .groups import GroupView
 from .rates import RateHistory
 
 EVENTS_KEPT = 2_000
+HELD_MS = 1_000  # a transaction that stays open for this long is shown
 STORY_EVENTS = 400  # events that the summary uses
 SILENT_MS = 1_500  # a broker that gets five requests per second has not answered for this long
 FAILED = (DEAD, "paused", "gone", "silent")  # states of a node
@@ -152,6 +153,9 @@ class ClusterModel:
         # figures of partitions that no description has listed yet
         self._early: dict[Partition, dict[int, ReplicaMeasure]] = {}
         self._active: dict[Partition, None] = {}  # partitions with traffic in the stored history
+        self._held: dict[
+            Partition, tuple[int, int]
+        ] = {}  # a last stable offset below the high watermark, and since when
         self._order: list[PartitionView] | None = []  # None: must be sorted again
         self._troubles = dict.fromkeys((False, True), Trouble(0, 0, 0))  # without and with internal topics
         self._leaders: Counter[int] = Counter()
@@ -266,6 +270,15 @@ class ClusterModel:
     def by_health(self) -> list[PartitionView]:
         """Return all partitions: those with problems first, then by topic."""
         return self._arrange()
+
+    @property
+    def held(self) -> dict[Partition, int]:
+        """Return the last stable offset of each partition in which a transaction holds readers back for long."""
+        return {
+            partition: offset
+            for partition, (offset, since) in self._held.items()
+            if self.now - since >= HELD_MS and partition in self.partitions
+        }
 
     def leads(self, broker: int) -> int:
         """Return how many partitions this broker leads."""
@@ -404,6 +417,10 @@ class ClusterModel:
         same_life = before is not None and before.life == measured.life
         for now in measured.replicas:
             self.version += 1
+            if now.leading and now.held_at < 0:
+                self._held.pop(now.partition, None)
+            elif now.leading and self._held.get(now.partition, (-1, 0))[0] != now.held_at:
+                self._held[now.partition] = (now.held_at, self.now)
             view = self.partitions.get(now.partition)
             if view is None:
                 self._early.setdefault(now.partition, {})[measured.broker] = now

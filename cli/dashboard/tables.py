@@ -187,6 +187,11 @@ def partition_columns(room: ClusterModel, name_width: int) -> list[Column[Partit
         told = [f"{broker}:{lag}" for broker, lag in lags.items() if lag]
         return " ".join(told), "warn"
 
+    held = room.held
+
+    def held_at(view: PartitionView) -> Span:
+        return grouped(held[view.partition]) if view.partition in held else "", "warn"
+
     return [
         Column("PARTITION", name_width, lambda view: view.name),
         Column("LEADER", 6, leader, right=True),
@@ -195,6 +200,7 @@ def partition_columns(room: ClusterModel, name_width: int) -> list[Column[Partit
         Column("IN SYNC", 9, isr),
         Column("ELIGIBLE", 8, lambda view: (ids(view.elr), "warn" if view.elr else "dim"), weight=4),
         Column("HW", 11, hw, right=True),
+        *([Column("HELD AT", 11, held_at, right=True, weight=1)] if held else []),
         Column("END", 11, end, right=True, weight=2),
         Column("IN/s", 6, lambda view: amount(view.flow.rate.records_in), right=True, weight=5),
         Column("", 16, lambda view: (bars([rate.records_in for rate in view.flow.history], 16), "bars"), weight=6),

@@ -83,6 +83,7 @@ broker 2      the broker of node 2; "controller 2" is its controller
 in sync       replicas that have every acknowledged record (acks=all)
 eligible      replicas that may lead although they are not in sync
 hw            high watermark: consumers see only the records below it
+held at       an open transaction stops readers of committed records here
 end           where the leader's log ends
 reads, lag    the partitions of a group or member, and its unread records
 behind        by how many records a replica is behind its leader
@@ -221,6 +222,7 @@ def _title(count: str, room: ClusterModel, looking: ViewState, width: int) -> Li
         (trouble.below_minimum, "below min.insync", "bad"),
         (of_all.below_minimum - trouble.below_minimum, "internal below min.insync", "bad"),
         (trouble.under_replicated, "not fully in sync", "warn"),
+        (len(room.held), "held by a transaction", "warn"),
     ]
     told: list[Span] = []
     for number, what, style in parts:  # the most important problems first, as far as there is room

@@ -34,6 +34,7 @@ LESSONS = [
     Lesson("streams", "every program is a producer, a consumer or both", together.streams),
     Lesson("groups", "members of a group share the partitions", together.groups),
     Lesson("progress", "a group stores how far it has read", together.progress),
+    Lesson("transactions", "records in several topics count together or not at all", together.transactions),
 ]
 
 

@@ -1,10 +1,11 @@
-"""Lessons about cooperation: controllers, consumer groups, and streams of producers and consumers."""
+"""Lessons about cooperation: controllers, consumer groups, streams of producers and consumers, and transactions."""
 
 from __future__ import annotations
 
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 
 from ...client import Consumer, Producer
 from ...cluster.directory.event_file import RecordedEvent, Tails
@@ -127,6 +128,38 @@ def progress(stage: LessonStage) -> None:
     stage.did(f"one of another group read {other[0]} to {other[-1]}")
     stage.check("the second consumer continued where the first one had stopped", second[:1] == ["event 5"])
     stage.check("another group has its own offsets", len(other) == 10)
+
+
+def transactions(stage: LessonStage) -> None:
+    """The records of a transaction count together or not at all."""
+    debits, receipts = stage.topic("learn-debits"), stage.topic("learn-receipts")
+    stage.will(
+        """
+        A payment is two records in two topics. A producer writes both in one transaction. They are in the logs at
+        once, but a consumer of committed records waits until a marker in each log says how the transaction has ended.
+        The first payment fails halfway and is aborted. The second one commits.
+        """
+    )
+    access = stage.cluster.access
+    with (
+        Producer(access, transactional_id="learn-payments") as producer,
+        Consumer(access, [debits, receipts], isolation="committed") as consumer,
+    ):
+        with suppress(LookupError), producer.transaction() as transaction:
+            transaction.send(debits, "ada pays 5").result(PATIENCE)
+            raise LookupError("there is no such receiver")
+        with producer.transaction() as transaction:
+            transaction.send(debits, "ada pays 7").result(PATIENCE)
+            transaction.send(receipts, "bob gets 7").result(PATIENCE)
+            written, early = values(stage.read(debits, 2)), values(consumer.poll(0.5))
+            stage.did(f"before the commit, the log of debits has {written}, and the consumer has read {early}")
+        read = sorted(values(take(consumer, 2)))
+    stage.did(f"after the commit, the consumer reads {read}")
+    stage.check("the aborted record is in the log", "ada pays 5" in written)
+    stage.check("the consumer got nothing while the transaction was open", not early)
+    stage.check(
+        "then it got both halves of the second payment, and none of the first", read == ["ada pays 7", "bob gets 7"]
+    )
 
 
 # --- What lessons here have in common ---

@@ -9,7 +9,7 @@ import confluent_kafka
 import pytest
 
 from barnabas import Cluster
-from barnabas.cli.main import main
+from support.command_runner import Shell
 
 NAMES = count()
 
@@ -28,20 +28,6 @@ def topic(cluster: Cluster) -> str:
         for value in range(10):
             producer.send(name, str(value), partition=value % 2)
     return name
-
-
-class Shell:
-    """Runs commands and keeps what they print."""
-
-    def __init__(self, captured: pytest.CaptureFixture[str]) -> None:
-        self._captured = captured
-        self.said = ""
-
-    def __call__(self, *words: object, code: int = 0) -> str:
-        found = main([str(word) for word in words])
-        out, self.said = self._captured.readouterr()
-        assert (found, self.said.count("\n")) == (code, 0 if code == 0 else 1), self.said
-        return out
 
 
 @pytest.fixture

@@ -104,6 +104,18 @@ def test_a_broker_that_the_picture_says_is_fenced_is_fenced_and_one_that_died_is
     assert made.nodes[3].state == "serving"
 
 
+def test_a_transaction_is_shown_when_the_last_stable_offset_stands_still() -> None:
+    made = room()
+
+    def screen_after(held_at: int, at: int) -> str:
+        made.apply(counted(1, msgspec.structs.replace(replica(P0, 90), held_at=held_at), at=at))
+        return "\n".join(lines(made))
+
+    assert "HELD" not in screen_after(10, 0) + screen_after(42, 1_500)
+    assert all(text in screen_after(42, 2_500) for text in ("1 held by a transaction", "HELD AT", " 42"))
+    assert "HELD" not in screen_after(-1, 2_600)
+
+
 def test_a_lost_majority_is_shown_when_all_brokers_that_answer_report_it() -> None:
     report = counted(3, at=4_000)
     made = room(report._replace(measured=msgspec.structs.replace(report.measured, wall=9_000, majority_lost_at=2_000)))

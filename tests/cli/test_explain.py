@@ -12,7 +12,7 @@ import pytest
 from barnabas import Cluster
 from barnabas.cli.main import main
 from barnabas.cluster.directory.event_file import RecordedEvent, iso
-from barnabas.cluster.event_summary import concerning
+from barnabas.cluster.event_summary import concerning, summarize
 from support.real_clusters import Home, home
 
 
@@ -39,6 +39,13 @@ def test_the_story_of_a_partition_has_its_topic_and_the_brokers_that_it_depended
     kept = concerning(events, "orders-0", None)
     assert [kept.index(one) for one in kept] == list(range(4))
     assert kept == [events[0], events[2], events[4], events[6]]
+
+
+def test_the_partitions_that_one_transaction_holds_back_are_told_together() -> None:
+    held = [("pay", "a-0"), ("pay", "a-1"), ("ship", "a-0")]
+    events = [event("TransactionHoldsReaders", transactional_id=name, partition=where) for name, where in held]
+    pay, _ = summarize(events)
+    assert (pay.sentence, pay.which) == ("the transaction of 'pay' holds back the readers of 2 partitions", "a-0,1")
 
 
 def test_the_story_of_a_node_has_all_that_names_it() -> None:
