@@ -24,7 +24,7 @@ class AdminTransactions(TransactionAdmin):
         return wait_for_steps(self._describe_transaction(transactional_id, timeout))
 
     def abort_transaction(self, transactional_id: str, timeout: float = 30.0) -> None:
-        """Abort the open transaction of this id, as its timeout would. When this returns, it holds no reader back.
-        Raises Refused (INVALID_TXN_STATE) if none is open.
+        """Abort the open transaction of this id, as its timeout would. The abort is final when this returns, and
+        readers go on a moment later. Raises Refused (INVALID_TXN_STATE) if none is open.
         """
         wait_for_steps(self._abort_transaction(transactional_id, timeout))

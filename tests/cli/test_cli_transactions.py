@@ -52,6 +52,12 @@ def aborted_by_the_test(cluster: Cluster, topic: str, transactional_id: str, **o
         with pytest.raises(BarnabasError, match=r"abort|fenced|epoch"), producer.transaction() as transaction:  # noqa: PT012
             transaction.send(topic, "open", partition=0).result(20)
             yield
+            await_markers(cluster, transactional_id)
+
+
+def await_markers(cluster: Cluster, transactional_id: str) -> None:
+    with cluster.admin() as admin:
+        assert eventually(lambda: admin.describe_transaction(transactional_id).state == "CompleteAbort")
 
 
 def test_an_open_transaction_is_listed_described_and_aborted(cluster: Cluster, run: Shell, name: str) -> None:
@@ -65,6 +71,7 @@ def test_an_open_transaction_is_listed_described_and_aborted(cluster: Cluster, r
         [described] = json.loads(run("transaction", "describe", name, "--json"))
         assert (described["state"], described["partitions"]) == ("Ongoing", [{"topic": name, "partition": 0}])
         assert run("transaction", "abort", name) == f"aborted the transaction of {name}\n"
+        await_markers(cluster, name)
         assert {one["transactional_id"]: one["state"] for one in json.loads(run("transaction", "list", "--json"))}[
             name
         ] == "CompleteAbort"
@@ -115,6 +122,7 @@ def test_consume_ends_at_markers_and_at_open_transactions(cluster: Cluster, run:
     with aborted_by_the_test(cluster, name, name):
         assert (consumed(), consumed("--isolation", "committed")) == (["paid", "open"], ["paid"])
         run("transaction", "abort", name)
+        await_markers(cluster, name)
         assert (consumed(), consumed("--isolation", "committed")) == (["paid", "open"], ["paid"])
 
 

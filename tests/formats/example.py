@@ -25,6 +25,9 @@ DATA = "barnabas-data"
 
 MOVED = "run/moved.json"  # nodes connect to the new address in place of each old one in this file
 
+TRANSFERS = "transfers"
+"""The topic of the transactions."""
+
 _LOOPBACK_PORT = re.compile(r"(?<=127\.0\.0\.1:)[1-9]\d*")
 
 
@@ -117,7 +120,31 @@ def contents(bootstrap: str, kafka: str) -> dict[str, Any]:
                 for listing in admin.list_groups()
             },
             "security": _security(admin),
+            "transactions": transactions(bootstrap),
         }
+
+
+def transactions(bootstrap: str) -> dict[str, Any]:
+    """The transactional ids, and the values that a reader of committed records gets from their topic."""
+    with Admin(bootstrap) as admin:
+        described = [admin.describe_transaction(one.transactional_id) for one in admin.list_transactions()]
+    if not described:
+        return {}
+    place = (TRANSFERS, 0)
+    with Consumer(bootstrap, assignments=[place], isolation="committed") as consumer:
+        stable, values = consumer.end_offsets([place])[place], []
+        while consumer.position(*place) < stable:
+            values += [_text(record.value) for record in consumer.poll(timeout=0.2)]
+    return {"ids": json.loads(json.dumps([one._asdict() for one in described])), "stable": stable, "values": values}
+
+
+def commit_transaction(kafka: str, described: dict[str, Any]) -> None:
+    """Commit an open transaction as its producer would, with EndTxn in version 0. Only its coordinator accepts that."""
+    name = described["transactional_id"].encode()
+    producer = struct.pack(">qh?", described["producer_id"], described["producer_epoch"], True)
+    frame = struct.pack(">hhihh", 26, 0, 1, -1, len(name)) + name + producer
+    errors = [struct.unpack_from(">h", ask(place, frame), 8)[0] for place in kafka.split(",")]
+    assert 0 in errors, errors
 
 
 def _security(admin: Admin) -> list[str]:
@@ -143,7 +170,7 @@ def records(bootstrap: str, ends: dict[tuple[str, int], int]) -> dict[tuple[str,
     found: dict[tuple[str, int], list[list[Any]]] = {place: [] for place in ends}
     with Consumer(bootstrap, assignments=list(ends), start="earliest") as consumer:
         while any(consumer.position(*place) < end for place, end in ends.items()):
-            for record in consumer.poll(timeout=1.0):
+            for record in consumer.poll(timeout=0.2):
                 headers = [[name, _text(value)] for name, value in record.headers]
                 row = [record.offset, record.timestamp, _text(record.key), _text(record.value), headers]
                 found[record.topic, record.partition].append(row)

@@ -20,6 +20,7 @@ import sys
 import tarfile
 import tempfile
 import textwrap
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +28,7 @@ from barnabas import Admin, Consumer, Producer
 from barnabas.cli.main import parser
 from barnabas.client import AclFilter, acls_for
 from formats import schemas
-from formats.example import DATA, ask, contents, leader_epochs, opened, produce_again, unpack
+from formats.example import DATA, TRANSFERS, ask, contents, leader_epochs, opened, produce_again, unpack
 from formats.public_names import command_lines, command_names, commands, event_names, python_names
 from formats.session import play
 from support.real_clusters import Home, eventually, home
@@ -40,6 +41,7 @@ NINE = 1_772_355_600_000  # 2026-03-01T09:00:00Z
 CLUSTER_FILE = """\
 [cluster]
 name = "example"
+faults = "allowed"
 
 [topic_defaults]
 partitions = 2
@@ -86,6 +88,10 @@ SESSION = [
     ["barnabas group reset newcomers --to latest --topic new --json"],
     ["barnabas group delete newcomers"],
     ["barnabas group delete newcomers"],
+    ["barnabas transaction list --json"],
+    ["barnabas transaction describe --json"],
+    ["barnabas transaction abort open"],
+    ["barnabas transaction abort open"],
     ["barnabas delete-records new 0:end --json"],
     ["barnabas broker list --json"],
     ["barnabas broker configs 2 --all --json"],
@@ -152,6 +158,7 @@ def write_stopped(place: Home) -> dict[str, Any]:
             admin.alter_broker_configs(2, {"follower.replication.throttled.rate": "20000000"})
             move(place, admin)
             produced = write_as_an_idempotent_producer(admin, kafka)
+            write_transactions(place, admin, bootstrap, kafka)
             return {
                 "leader_epochs": leader_epochs(admin),
                 "produced": produced,
@@ -302,11 +309,42 @@ def write_as_an_idempotent_producer(admin: Admin, kafka: str) -> dict[str, Any]:
     return {"frame": base64.b64encode(frame).decode(), "answer": written}
 
 
+def write_transactions(place: Home, admin: Admin, bootstrap: str, kafka: str) -> None:
+    """Committed and aborted transactions in several segments, and an open one with offsets of a group.
+
+    The nodes' clocks are a century ahead meanwhile. So the open transaction has not timed out at any later start.
+    """
+    from confluent_kafka import Consumer as KafkaConsumer
+    from confluent_kafka import Producer as KafkaProducer
+    from confluent_kafka import TopicPartition
+
+    admin.create_topic(TRANSFERS, 1, 3, {**FOR_EVER, "segment.bytes": "600"})
+    admin.set_group_offsets("auditors", {(TRANSFERS, 0): 0})
+    for node in (1, 2, 3):
+        must(place, "chaos", "clock", node, "--offset", CENTURY_MS // 1000)
+    with Producer(bootstrap, transactional_id="ended") as producer:
+        for at in range(8):
+            with suppress(InterruptedError), producer.transaction() as transaction:
+                transaction.send(TRANSFERS, f"{'aborted' if at % 2 else 'committed'} {at}", timestamp=NINE).result(30)
+                if at % 2:
+                    raise InterruptedError
+    client = KafkaProducer({"bootstrap.servers": kafka, "transactional.id": "open", "transaction.timeout.ms": 900_000})
+    client.init_transactions(30)
+    client.begin_transaction()
+    client.produce(TRANSFERS, "open", timestamp=NINE)
+    assert client.flush(30) == 0
+    with closing(KafkaConsumer({"bootstrap.servers": kafka, "group.id": "auditors"})) as member:
+        client.send_offsets_to_transaction([TopicPartition(TRANSFERS, 0, 16)], member.consumer_group_metadata(), 30)
+    must(place, "chaos", "heal")
+
+
 # --- The data directory whose nodes were killed ---
 
 
 def write_killed(place: Home) -> dict[str, Any]:
-    must(place, "up", "--detach")
+    nodes = "".join(f"[[node]]\nid = {node}\n" for node in (1, 2, 3))
+    (place.directory / "cluster.toml").write_text(f'[cluster]\nfaults = "allowed"\n{nodes}')
+    must(place, "up", "cluster.toml", "--detach")
     try:
         bootstrap = ",".join(node["address"] for node in json.loads(must(place, "ps", "--json")))
         with Admin(bootstrap) as admin:
@@ -317,6 +355,8 @@ def write_killed(place: Home) -> dict[str, Any]:
             for future in futures:
                 future.result(30)
             with Admin(bootstrap) as admin:
+                [kafka] = admin.describe_cluster().brokers[0].listeners.values()
+                write_transactions(place, admin, bootstrap, kafka)
                 epochs = leader_epochs(admin)
             for node in (1, 2, 3):
                 must(place, "kill", node)

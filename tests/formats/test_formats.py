@@ -23,7 +23,7 @@ from barnabas.cli.chaos import scenario
 from barnabas.cli.main import parser
 from barnabas.storage.disk.files import FileReader
 from barnabas.storage.identity import FORMAT, read_identity
-from formats.example import contents, opened, produce_again, unpack
+from formats.example import commit_transaction, committed, contents, opened, produce_again, transactions, unpack
 from formats.public_names import command_names, event_names, missing, python_names
 from formats.session import play
 from support.real_clusters import Home, eventually, home
@@ -90,9 +90,20 @@ def open_and_compare(folder: Path, end: str, directory: Path) -> None:
     with home(directory) as place:
         data = unpack(folder / f"{end}.tar.xz", place)
         with opened(place) as where:
-            compare(read(folder / "expected.json")[end], contents(**where))
+            expected = read(folder / "expected.json")[end]
+            compare(expected, contents(**where))
+            if expected.get("transactions"):
+                commit_the_open_transaction(expected["transactions"], **where)
         assert place.barnabas("verify", "barnabas-data").code == 0
         assert formats_of(data) == [FORMAT] * 3
+
+
+def commit_the_open_transaction(expected: dict[str, Any], bootstrap: str, kafka: str) -> None:
+    """Its record and its offset count from then on."""
+    [described] = [one for one in expected["ids"] if one["state"] == "Ongoing"]
+    commit_transaction(kafka, described)
+    assert eventually(lambda: transactions(bootstrap)["values"] == [*expected["values"], "open"])
+    assert eventually(lambda: committed(kafka, "auditors") == {"transfers-0": [16, ""]})
 
 
 def test_nodes_in_threads_migrate_their_data_too(stored: Path, tmp_path: Path) -> None:
@@ -111,6 +122,7 @@ def compare(expected: dict[str, Any], found: dict[str, Any]) -> None:
     for key in ("cluster_id", "racks", "groups"):
         assert found[key] == expected[key]
     assert found["security"] == expected.get("security", [])
+    assert found["transactions"] == expected.get("transactions", {})
     older = [name for name, epoch in expected["leader_epochs"].items() if found["leader_epochs"][name] < epoch]
     assert older == []
     assert missing(expected["broker_configs"], found["broker_configs"]) == []
