@@ -68,8 +68,9 @@ def families(run: Simulation) -> list[Checker]:
 
 
 def _of_transactions(run: Simulation) -> list[Checker]:
-    transactions = TransactionsChecker(run)
-    return [TransactionCoordinatorsChecker(run), transactions, CommittedReadsChecker(transactions)]
+    coordinators = TransactionCoordinatorsChecker(run)
+    transactions = TransactionsChecker(run, coordinators)
+    return [coordinators, transactions, CommittedReadsChecker(transactions)]
 
 
 def commands() -> tuple[type[Command], ...]:

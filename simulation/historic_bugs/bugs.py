@@ -42,7 +42,7 @@ FIGURES: dict[str, Settings] = {
         "retention_bytes": -1,
     },
     "expiring": {"segment_bytes": 500, "retention_bytes": 0, "value_bytes": 100, "every_ms": 30},
-    "transactions": {"every_us": 150_000, "writers": 2, "timeout_ms": 700, "delete_retention_ms": 0},
+    "transactions": {"every_us": 150_000, "writers": 2, "trouble": 0.3, "delete_retention_ms": 0},
 }
 """Fixed settings of workloads. Random settings would make some necessary conditions rare: here members commit often,
 and cleaners never wait.

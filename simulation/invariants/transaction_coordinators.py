@@ -3,7 +3,7 @@
     T2   The decision about a transaction is committed in `__transaction_state` before a marker leaves, and never
          changes.
     T6   A partition of `__transaction_state` has one coordinator in each leader epoch. It grants a request only when it
-         has loaded all records.
+         has loaded all records, and a producer is told that its epoch is over only when that is committed.
 
 The checkers see only messages that leave a node or go to its Kafka listener.
 """
@@ -37,6 +37,7 @@ class TransactionCoordinatorsChecker(Checker):
     def __init__(self, run: Simulation) -> None:
         self.run = run
         self.decisions: dict[tuple[int, int], bool] = {}  # by producer id and number: whether it commits
+        self.producers: dict[str, tuple[int, int]] = {}  # by transactional id: the last committed id and epoch
         self._batches = CommittedBatches(run)
         self._coordinators: dict[tuple[Partition, int], str] = {}  # hosts, by leader epoch
         self._partitions: dict[int, Partition] = {}  # by index
@@ -47,27 +48,36 @@ class TransactionCoordinatorsChecker(Checker):
                 self._partitions[copy.partition.index] = copy.partition
                 for batch, _, _ in self._batches.new(copy):
                     for entry in decode_entries(memoryview(batch)):
-                        if isinstance(entry.value, Transaction) and entry.value.state in DECIDED:
-                            self.decided(entry.value)
+                        if isinstance(entry.value, Transaction):
+                            self.committed(entry.transactional_id, entry.value)
         for partition, shard in transaction_shards(host).items():
             first = self._coordinators.setdefault((partition, shard.log.leader_epoch), host.name)
             if first != host.name:
                 what = f"partition {partition.index} in epoch {shard.log.leader_epoch}"
                 self.violated("T6", f"{first} and {host.name} both coordinate {what}")
 
-    def decided(self, one: Transaction) -> None:
-        """Check a committed decision."""
+    def committed(self, name: str, one: Transaction) -> None:
+        """Check a committed state of a transactional id."""
+        self.producers[name] = one.producer
         commit = one.state is TransactionState.PREPARE_COMMIT
-        if self.decisions.setdefault((one.in_markers.id, one.number), commit) != commit:
+        if one.state in DECIDED and self.decisions.setdefault((one.in_markers.id, one.number), commit) != commit:
             self.violated("T2", f"the decision has changed to {one}")
+
+    def fenced(self, name: str, identity: tuple[int, int]) -> None:
+        """Check an error which says that a producer id and epoch are over."""
+        self.premise("T6 fenced")
+        if self.producers.get(name) == identity and self._knows_all():
+            self.violated("T6", f"the producer of {name} was fenced, although {identity} is its present id and epoch")
+
+    def _knows_all(self) -> bool:
+        return all(self.run.copies.seen(partition) for partition in self._partitions.values())
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
         body = envelope.body
         if isinstance(body, WriteMarkers | EndOffsets):
             self.premise("T2")
             decision = self.decisions.get((body.producer_id, body.number))
-            known = all(self.run.copies.seen(partition) for partition in self._partitions.values())
-            if decision != body.commit and (known or decision is not None):
+            if decision != body.commit and (decision is not None or self._knows_all()):
                 what = "no decision is committed" if decision is None else "the opposite is decided"
                 self.violated("T2", f"{source} sends {body}, and {what}")
         elif isinstance(body, TransactionAnswer) and body.error is ErrorCode.NONE and body.producer_id >= 0:

@@ -32,6 +32,7 @@ from ..state_views import coordinator_of
 from ..transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Identity, Place, Session, Transaction
 from ..world import Host, Micros, World
 from .committed_batches import CommittedBatches
+from .transaction_coordinators import TransactionCoordinatorsChecker
 from .transaction_log import Span, TransactionLog
 
 if TYPE_CHECKING:
@@ -49,8 +50,9 @@ class TransactionsChecker(Checker):
     looks_at = frozenset(("broker",))
     hears = (EndTransaction, CommitOffsetsInTransaction)
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: Simulation, coordinators: TransactionCoordinatorsChecker) -> None:
         self.run = run
+        self._coordinators = coordinators
         self.logs: dict[Place, TransactionLog] = {}
         self.transactions: dict[str, Transaction] = {}  # by name
         self.outputs: dict[tuple[int, int], Transaction] = {}  # by the partition and offset of their input
@@ -75,6 +77,10 @@ class TransactionsChecker(Checker):
         self._hold(session, identity)
         if session.fenced is not None and asked > session.fenced:
             self.violated("T4", f"{session.name} was fenced, and has got {identity}")
+
+    def fenced(self, session: Session, identity: Identity) -> None:
+        """A producer was told that this producer id and epoch are over."""
+        self._coordinators.fenced(session.transactional_id, identity)
 
     def ready(self, session: Session) -> None:
         """A producer may begin its first transaction."""

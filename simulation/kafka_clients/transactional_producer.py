@@ -8,7 +8,7 @@ returns a new epoch. Sequence numbers begin at 0 in each epoch.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Protocol
 
 from ...actors.clients.commands import SendRecords
 from ...actors.errors import ErrorCode
@@ -36,23 +36,25 @@ _NOT_IN_TRANSACTION = (ErrorCode.INVALID_TXN_STATE, ErrorCode.TRANSACTION_ABORTA
 _FORMER_MEMBER = (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION, ErrorCode.FENCED_INSTANCE_ID)
 
 
+class EpochObserver(Protocol):
+    """Is told when an epoch of the producer begins and ends."""
+
+    def identified(self, session: Session, identity: Identity, asked: Micros) -> None: ...
+
+    def fenced(self, session: Session, identity: Identity) -> None: ...
+
+
 class TransactionalProducer(KafkaProducer):
-    """A `TransactionalClient`. `identified` gets each new producer id and epoch, and the time of the request."""
+    """A `TransactionalClient`."""
 
     _session: Session
     _transaction: Transaction
 
-    def __init__(
-        self,
-        setup: Setup,
-        transactional_id: str,
-        timeout_ms: int,
-        identified: Callable[[Session, Identity, Micros], None],
-    ) -> None:
+    def __init__(self, setup: Setup, transactional_id: str, timeout_ms: int, observer: EpochObserver) -> None:
         super().__init__(setup, None, acks=-1)
         self._transactional_id = self._id = transactional_id
         self._timeout_ms = timeout_ms
-        self._identified = identified
+        self._observer = observer
         self._coordinators: dict[int, str] = {}  # by key type
         self._added: set[Place | str] = set()  # the partitions and the group of the transaction
         self._failure: type[Exception] | None = None  # None: batches may be sent
@@ -108,7 +110,7 @@ class TransactionalProducer(KafkaProducer):
     def _adopt(self, response: Any, asked: Micros) -> None:  # noqa: ANN401
         self._identity = (response.producer_id, response.producer_epoch)
         self._next.clear()
-        self._identified(self._session, self._identity, asked)
+        self._observer.identified(self._session, self._identity, asked)
 
     async def _end(self, *, commit: bool, patient: bool) -> None:
         if not self._added:
@@ -145,6 +147,7 @@ class TransactionalProducer(KafkaProducer):
     def _refused(self, request: Schema, error: int) -> NoReturn:
         api = type(request).__name__.removesuffix("Request")
         if error in _FENCED and self._identity[0] >= 0:
+            self._observer.fenced(self._session, self._identity)
             raise SessionLost
         if api == "TxnOffsetCommit" and error in (*_FORMER_MEMBER, ErrorCode.TRANSACTION_ABORTABLE):
             raise MustAbort
@@ -164,6 +167,8 @@ class TransactionalProducer(KafkaProducer):
 
     def _repeat(self, batch: Batch, result: Any) -> None:  # noqa: ANN401
         error = ErrorCode.NONE if result is None else result.error_code
+        if error in _FENCED:
+            self._observer.fenced(self._session, self._identity)
         if error in _FENCED and not self.library.raises_epochs:
             self._failure = SessionLost
         elif error in _FENCED or error in _NOT_IN_TRANSACTION:

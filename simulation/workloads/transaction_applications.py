@@ -46,8 +46,9 @@ class Plan(msgspec.Struct, frozen=True):
 
     # For a writer, one batch each: topic, partition and keys. A negative key gets a tombstone.
     batches: list[tuple[str, int, list[int]]] = []
-    gap_us: Micros = 0  # after each batch
+    gap_us: Micros = 0  # after each batch; with a gap, the pipeline pauses before it sends its offsets
     pause_us: Micros = 0  # after the last batch
+    frozen: bool = False  # the whole process stands still in this pause, and sends no heartbeats
     ending: Ending = "commit"
     late: str = ""  # the API whose next request takes a detour
     late_us: Micros = 0
@@ -154,6 +155,11 @@ class Writer(Process):
             records = [transaction.record(b"%d" % abs(key), None if key < 0 else b"." * 40) for key in keys]
             await self.client.send((topic, index), records)
             await self.wait(plan.gap_us)
+        await self._pause(plan)
+
+    async def _pause(self, plan: Plan) -> None:
+        if plan.frozen:
+            self.world.pause(self.name, plan.pause_us)
         await self.wait(plan.pause_us)
 
     def _ended(self, *, committed: bool) -> None:
@@ -242,10 +248,11 @@ class Stage(Writer, Reader):
                 await self.client.send((OUTPUT, index), [transaction.record(None, b"%d %d" % at) for at in inputs])
         if not taken:  # the partitions were taken away while the transaction began
             return
-        # Half of the pauses are with pending offsets.
-        await self.wait(plan.gap_us + plan.pause_us * (plan.pause_us % 2))
+        if plan.gap_us:
+            await self._pause(plan)
         await self.client.commit_offsets(member)
-        await self.wait(plan.pause_us * (1 - plan.pause_us % 2))
+        if not plan.gap_us:
+            await self._pause(plan)
 
     def _ended(self, *, committed: bool) -> None:
         if not committed:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, ClassVar, get_args
 from msgspec.structs import replace
 
 from ...actors.clients.admin import AdminActor
-from ...actors.clients.commands import AlterCluster, Failure, RemoveRecords, SendRecords
+from ...actors.clients.commands import AlterCluster, AskCoordinator, Failure, RemoveRecords, SendRecords
 from ...actors.clients.consumer import ConsumerActor
 from ...actors.clients.consumer_callbacks import ConsumerSettings, OffsetReset
 from ...actors.clients.leadership_cache import LeadershipCache
@@ -31,6 +31,7 @@ from ...actors.groups.settings import GroupCoordinatorSettings
 from ...actors.kernel import Actor, Message
 from ...actors.messages.consume import EARLIEST, LATEST
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
+from ...actors.messages.transactions import AbortTransaction
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS
 from ...actors.transactions.decisions import LAST_EPOCH
 from ...storage.disk.memory import MemoryDisk
@@ -49,7 +50,7 @@ from ..kafka_clients.transactional_producer import TransactionalProducer
 from ..swarm import Shape
 from ..transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Place, Transaction
 from ..workload import Command, Settings, Workload
-from ..world import Boot, Micros
+from ..world import Boot
 from .native_transactions import NativeClient
 from .transaction_applications import Ending, Plan, Reader, Stage, Writer
 
@@ -60,7 +61,7 @@ ADMIN, READER, PLAIN = "txadmin", "txreader", "txplain"
 NATIVE = "native"
 TOPICS = (INPUT, TABLE, OUTPUT)
 COORDINATOR_PARTITIONS = 2
-SESSION_MS = 2_000
+SESSION_MS = 1_000
 TICK_US = 250_000
 
 _DETOURS = ("EndTxn", "EndTxn", "Produce", "Produce", "AddPartitionsToTxn", "InitProducerId")
@@ -101,15 +102,14 @@ class StartTwin(TransactionsCommand, frozen=True):
             workload.world.start(self.process)
 
 
-class Suspend(TransactionsCommand, frozen=True):
-    """Pause a process."""
+class AbortFromOutside(TransactionsCommand, frozen=True):
+    """An administrator aborts the open transaction of an id."""
 
     of: ClassVar[str] = "transactions"
-    process: str
-    for_us: Micros
+    transactional_id: str
 
     def act(self, workload: TransactionsWorkload) -> None:
-        workload.world.pause(self.process, self.for_us)
+        workload.world.tell(ADMIN, "admin", AskCoordinator(None, AbortTransaction(0, self.transactional_id), 1_000))
 
 
 class WritePlain(TransactionsCommand, frozen=True):
@@ -239,11 +239,11 @@ class TransactionsWorkload(Workload):
             writer.client = native = NativeClient(writer, timeout_ms)
             actors["producer"] = native.actor
         else:
-            model = TransactionalProducer(setup, transactional_id, timeout_ms, self.checker.identified)
+            model = TransactionalProducer(setup, transactional_id, timeout_ms, self.checker)
             actors["producer"], writer.client, writer.detours = model, model, model.detours
         if isinstance(writer, Stage):
             members = PROTOCOLS[str(self.settings["protocol"])]
-            membership = Membership(PIPELINE, None, SESSION_MS, SESSION_MS, [INPUT])
+            membership = Membership(PIPELINE, None, SESSION_MS, 2 * SESSION_MS, [INPUT])
             writer.consumer = members[self._stages.index(name) % len(members)](setup, writer, membership)
             writer.consumer.read_committed = self.reads.responded
             actors["consumer"] = writer.consumer
@@ -340,18 +340,22 @@ class TransactionsWorkload(Workload):
             return
         if writer.busy or self._missing:
             return
-        timeout_us = 1000 * int(self.settings["timeout_ms"])
+        self.ask(Transact(name, self._draw_plan(trouble, of_pipeline=name in self._stages)))
+
+    def _draw_plan(self, trouble: float, *, of_pipeline: bool) -> Plan:
+        chance = self.chance
         ending: Ending = chance.choice(("commit", "commit", "commit", "abort"))
-        if chance.random() < trouble:
-            ending = chance.choice(get_args(Ending))
-        pause_us = chance.randrange(timeout_us * 3 // 2 if chance.random() < trouble / 2 else 50_000)
-        late = ""
-        if not calm and chance.random() < float(self.settings["detours"]):
-            late = chance.choice(_PIPELINE_DETOURS if name in self._stages else _DETOURS)
-        late = "EndTxn" if ending == "commit_once" else late
-        late_us = chance.randrange(chance.choice((1, 300_000, 1_000_000, 3_000_000))) if late else 0
-        batches = [] if name in self._stages else [self._draw_batch() for _ in range(chance.randint(1, 4))]
-        self.ask(Transact(name, Plan(batches, chance.choice((0, 0, 30_000)), pause_us, ending, late, late_us)))
+        pause_us, frozen = chance.randrange(50_000), False
+        if chance.random() < trouble / 2:
+            pause_us, frozen = chance.randrange(1_300 * int(self.settings["timeout_ms"])), chance.random() < 0.7
+        elif chance.random() < trouble:
+            ending, pause_us = chance.choice(get_args(Ending)), 0
+        late = {"commit_once": "EndTxn", "abort_at_once": "Produce"}.get(ending, "")
+        if not late and trouble and chance.random() < float(self.settings["detours"]):
+            late = chance.choice(_PIPELINE_DETOURS if of_pipeline else _DETOURS)
+        late_us = chance.randrange(chance.choice((3_000, 300_000, 1_000_000, 3_000_000))) if late else 0
+        batches = [] if of_pipeline else [self._draw_batch() for _ in range(chance.randint(1, 4))]
+        return Plan(batches, chance.choice((0, 30_000)), pause_us, frozen, ending, late, late_us)
 
     def _draw_batch(self) -> tuple[str, int, list[int]]:
         chance = self.chance
@@ -373,7 +377,7 @@ class TransactionsWorkload(Workload):
             end = self.checker.log((TABLE, index)).end
             self.ask(CutTable(index, chance.randint(max(0, end - 8), end)))
         elif chance.random() < float(self.settings["trouble"]) and not self.run.nemesis.healed:
-            self.ask(Suspend(chance.choice(sorted(self._ids)), chance.randrange(2_000 * SESSION_MS)))
+            self.ask(AbortFromOutside(chance.choice(sorted(self.newest))))
 
     # --- Topics ---
 

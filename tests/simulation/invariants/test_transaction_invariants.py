@@ -87,7 +87,7 @@ class Forge:
 
     def decide(self, state: TransactionState) -> None:
         producer = stored.Producer(ID, 0)
-        self.coordinators.decided(stored.Transaction(producer, 1_000, state, number=1, in_markers=producer))
+        self.coordinators.committed("id", stored.Transaction(producer, 1_000, state, number=1, in_markers=producer))
 
 
 def envelope(body: Message) -> Envelope:
@@ -213,6 +213,12 @@ def a_marker_twice(forge: Forge) -> None:
 def a_marker_of_an_earlier_coordinator(forge: Forge) -> None:
     forge.mark(HERE)
     forge.mark(HERE, number=2, coordinator=0)
+
+
+@breaks("T6")
+def the_present_producer_is_fenced(forge: Forge) -> None:
+    forge.decide(TransactionState.ONGOING)
+    forge.checker.fenced(forge.session, (ID, 0))
 
 
 @breaks("T7")
