@@ -9,7 +9,7 @@ import confluent_kafka
 import pytest
 
 from barnabas import Cluster
-from support.command_runner import Shell
+from support.commands import Shell
 
 NAMES = count()
 

@@ -14,7 +14,7 @@ from barnabas import AsyncAdmin, Cluster, Producer
 from barnabas.client import ErrorCode, TopicPartition
 from barnabas.client.errors import BarnabasError, Refused
 from barnabas.cluster.config.loading import local
-from support.command_runner import Shell
+from support.commands import Shell
 from support.real_clusters import eventually
 
 NAMES = count()

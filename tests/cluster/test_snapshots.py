@@ -184,3 +184,31 @@ def test_a_copy_has_the_offsets_of_groups_but_not_their_members():
             with copy.admin() as admin:
                 for group in (*kinds, "native"):
                     assert (admin.describe_group(group).members, admin.group_offsets(group)) == ([], {("orders", 0): 1})
+
+
+def test_a_fork_has_the_aborted_and_the_open_transactions_of_a_segment_that_the_snapshot_has_closed():
+    with Cluster(1, isolation="thread", topics={"orders": 1}) as cluster:
+        producer = confluent_kafka.Producer({"bootstrap.servers": cluster.kafka, "transactional.id": "shop"})
+        producer.init_transactions(30)
+        for value, end in (
+            (ORDERS[0], producer.abort_transaction),
+            (b"paid", producer.commit_transaction),
+            (ORDERS[1], None),
+        ):
+            producer.begin_transaction()
+            producer.produce("orders", value)
+            assert producer.flush(30) == 0
+            if end is not None:
+                end(30)
+        write(cluster, [b"behind"])
+        state = cluster.snapshot()
+    with (
+        state,
+        Cluster.fork(state) as fork,
+        fork.admin() as admin,
+        fork.consumer("orders", isolation="committed") as consumer,
+    ):
+        assert len([*fork.directory.glob("*/orders-0/*.log")]) == 2
+        assert consumer.end_offsets([("orders", 0)]) == {("orders", 0): 4}
+        admin.abort_transaction("shop")
+        assert [record.value for record in islice(consumer, 2)] == [b"paid", b"behind"]

@@ -1,6 +1,8 @@
-"""Finds every command through the parser, so that new ones are included."""
+"""Finds every command through the parser, so that new ones are included, and runs commands in this process."""
 
 from collections.abc import Iterator
+
+import pytest
 
 from barnabas.cli import main
 from barnabas.cli.common.arguments import Commands, Parser
@@ -17,3 +19,17 @@ def commands(parser: Parser) -> Iterator[Parser]:
 
 
 COMMANDS = list(commands(main.parser()))
+
+
+class Shell:
+    """Runs commands and keeps what they print."""
+
+    def __init__(self, captured: pytest.CaptureFixture[str]) -> None:
+        self._captured = captured
+        self.said = ""
+
+    def __call__(self, *words: object, code: int = 0) -> str:
+        found = main.main([str(word) for word in words])
+        out, self.said = self._captured.readouterr()
+        assert (found, self.said.count("\n")) == (code, 0 if code == 0 else 1), self.said
+        return out

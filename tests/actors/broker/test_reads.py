@@ -29,12 +29,11 @@ from barnabas.actors.messages.partial_reads import CheckRecords, ConsumePartly, 
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import CorruptLog
 from barnabas.storage.records.batch import decode_batch, encode_batch, iter_headers, parse_header, rebuild
-from support import compaction, transactional_logs
+from support import compaction, logs
 from support.compaction import Keeper
 from support.limits import at_limit
-from support.logs import P0, WALL_MS, batch, grow, state, values
+from support.logs import ANN, BOB, P0, WALL_MS, batch, grow, state, values
 from support.serving import ASKER, Serving
-from support.transactional_logs import ANN, BOB
 
 
 class Bench(Serving):
@@ -420,10 +419,10 @@ class TransactionBench(Bench):
     def __init__(self) -> None:
         super().__init__()
         log = self.replica.log
-        transactional_logs.write(log, -1, "plain")
-        transactional_logs.write(log, ANN, "aborted")
-        transactional_logs.end(log, ANN, commit=False)
-        transactional_logs.write(log, BOB, "open")
+        logs.write(log, -1, "plain")
+        logs.write(log, ANN, "aborted")
+        logs.end(log, ANN, commit=False)
+        logs.write(log, BOB, "open")
         self.replica.hw = log.end
 
     def ask_committed(self, offset: int, *, wait: int = 0, min_bytes: int = 1, max_bytes: int = 1 << 20) -> None:
@@ -469,9 +468,9 @@ def test_an_answer_lists_the_aborts_of_records_that_are_read_later() -> None:
 def test_a_reader_at_or_behind_an_open_transaction_waits_for_its_committed_marker(offset: int) -> None:
     bench = TransactionBench()
     bench.ask_committed(offset, wait=500)
-    transactional_logs.write(bench.replica.log, -1, "later")
+    logs.write(bench.replica.log, -1, "later")
     bench.advance()
-    transactional_logs.end(bench.replica.log, BOB, commit=True)
+    logs.end(bench.replica.log, BOB, commit=True)
     bench.reads.committed(P0)
     bench.reads.flush_replies(bench.ctx)
     assert bench.answer() is None

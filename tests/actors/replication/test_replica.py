@@ -10,8 +10,7 @@ from barnabas.actors.messages.replication import FetchPartition
 from barnabas.actors.replication.replica import PartitionLeaderRole, Replica
 from barnabas.storage.disk.interface import Generation
 from barnabas.storage.log.log import Log
-from support.logs import P0, flush, grow, new_log, state
-from support.transactional_logs import ANN, write
+from support.logs import ANN, P0, flush, grow, new_log, state, write
 
 BROKER_EPOCHS = {1: 11, 2: 12, 3: 13}
 NOW, LAG = Millis(0), 5_000

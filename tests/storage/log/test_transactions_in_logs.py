@@ -20,8 +20,7 @@ from barnabas.storage.records.batch import InvalidBatch, Record, decode_batch, e
 from barnabas.storage.records.markers import Marker, decode_marker, encode_marker
 from barnabas.storage.verify import compare_replicas, verify_log
 from support.compaction import NAME, NOW, Keeper, batches
-from support.logs import new_log
-from support.transactional_logs import ANN, BOB, end, read_committed, write
+from support.logs import ANN, BOB, end, new_log, read_committed, write
 
 FILE = f"{NAME}/{ABORTS}"
 
