@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 
 from .events.security import AccessRefused, RefusalKind
@@ -21,9 +22,11 @@ class AccessRefusals:
         self._until = float("-inf")
         self._reported: set[tuple[str, ...]] = set()
         self._omitted = 0
+        self.counts: Counter[RefusalKind] = Counter()  # also of the refusals without an event
 
     def report(self, kind: RefusalKind, principal: str, host: str, cause: str) -> None:
         """Note a refusal. The texts may come from the client, but must not contain a secret."""
+        self.counts[kind] += 1
         if (now := self._clock()) >= self._until:
             self._until, self._reported = now + INTERVAL_S, set()
         principal, cause = principal[:CHARS], cause[:CHARS]

@@ -7,6 +7,7 @@ or client id to one broker share a bucket.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from math import ceil
 from typing import NamedTuple
@@ -59,6 +60,7 @@ class QuotaMeter:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self.clock = clock
+        self.throttled: Counter[str] = Counter()  # by quota: the charges that have caused a pause
         self._buckets: dict[tuple[str, str | None, str | None], _Bucket] = {}
         self._sweep_at = _FIRST_SWEEP
 
@@ -69,6 +71,8 @@ class QuotaMeter:
         self._buckets[limit.bucket] = _Bucket(content, now, limit)
         if len(self._buckets) > self._sweep_at:
             self._sweep(now)
+        if amount and content < 0:
+            self.throttled[limit.bucket[0]] += 1
         return 0 if content >= 0 else ceil(min(-content / limit.rate * 1000, 2**31 - 1))
 
     def _sweep(self, now: float) -> None:

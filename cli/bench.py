@@ -156,6 +156,20 @@ def register(commands: Commands) -> None:
     secure.add_argument("--size", type=positive, default=100, metavar="BYTES", help="size of a value (default: 100)")
     secure.set_defaults(run=run_secure)
 
+    metrics = verbs.add_parser(
+        "metrics",
+        help="measure what a scrape of /metrics costs a broker with many partitions",
+        examples="""
+            barnabas bench metrics
+            barnabas bench metrics --topics 1000 --json
+        """,
+    )
+    metrics.add_argument("--partitions", type=positive, default=1000, metavar="N", help="in all (default: 1000)")
+    metrics.add_argument("--topics", type=positive, default=10, metavar="N", help="that share them (default: 10)")
+    metrics.add_argument("--seconds", type=seconds, default=20.0, metavar="S", help="of scrapes (default: 20)")
+    add_json(metrics)
+    metrics.set_defaults(run=run_metrics)
+
     group = verbs.add_parser(
         "group",
         help="measure how fast a consumer group is stable after start, joins and deaths",
@@ -294,6 +308,12 @@ def need_confluent_kafka() -> None:
 
     if find_spec("confluent_kafka") is None:
         raise BarnabasError("confluent-kafka is not installed: pip install confluent-kafka")
+
+
+def run_metrics(arguments: argparse.Namespace) -> int:
+    from ..bench.metrics import run
+
+    return run(arguments)
 
 
 def run_start(arguments: argparse.Namespace) -> int:

@@ -51,7 +51,7 @@ def register(commands: Commands) -> None:
             barnabas up cluster.toml --data /tmp/test
         """,
         notes="Without CONFIG a cluster is started again with the configuration that is stored in its data directory,\n"
-        "which includes --brokers, --kafka, --registry, --secure and --chaos of earlier starts.\n"
+        "which includes --brokers, --kafka, --registry, --metrics, --secure and --chaos of earlier starts.\n"
         f"\nThe cluster files that come with Barnabas are in this folder:\n  {CONFIGS}",
     )
     up.add_argument(
@@ -140,6 +140,8 @@ def run_up(arguments: argparse.Namespace) -> int:
                 print(line, flush=True)
             if formatted.config.registry is not None and formatted.config.registry.id not in gone:
                 print(f"schema registry: {formatted.registry}", flush=True)
+            if formatted.metrics:
+                print("metrics:", *(f"{url}/metrics" for url in formatted.metrics.values()), flush=True)
             if formatted.config.cluster.secure:
                 _print_security(formatted)
         else:
@@ -342,6 +344,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
                 "reason": failure_of(formatted.directory, node.id) if process is None else None,
                 **({"workload": workloads.get(node.id)} if node.has_workload else {}),
                 **({"registry": None if process is None else registry} if node.is_registry else {}),
+                **({"metrics": formatted.metrics[node.id]} if node.metrics else {}),
                 "disk_full": node.id in full,
                 "cluster": formatted.config.cluster.name,
                 "listeners": [port_of(formatted, each)._asdict() for each in formatted.listeners_of(node)],
@@ -365,6 +368,8 @@ def run_ps(arguments: argparse.Namespace) -> int:
             for row, node in zip(rows, formatted.config.nodes, strict=True)
         ],
     )
+    for number, url in formatted.metrics.items():
+        print(f"node {number} has its metrics at {url}/metrics")
     for number, status in workloads.items():
         print(f"{status.actor} {number} {status.sentence()}{'; finished' if status.state == 'finished' else ''}")
     for row in rows:

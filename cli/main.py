@@ -31,11 +31,18 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "transactions", "schemas",
-    "delete_records", "security", "access", "brokers", "reassign", "elections", "events", "explain", "trace",
+    "delete_records", "security", "access", "brokers", "reassign", "elections", "events", "health", "explain", "trace",
     "dashboard", "chaos.command", "verify", "simulate.command", "demo", "learn", "bench", "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
-_OF_SCRIPTS = {"consume": "consume", "group": "groups", "produce": "produce", "schema": "schemas", "topic": "topics"}
+_OF_SCRIPTS = {
+    "consume": "consume",
+    "group": "groups",
+    "health": "health",
+    "produce": "produce",
+    "schema": "schemas",
+    "topic": "topics",
+}
 
 # Exceptions with a sentence for users. Only modules that are already imported can have raised one.
 _REFUSALS = (

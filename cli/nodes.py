@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING
 
 from ..cluster.config.shipped import CONFIGS
 from .common.arguments import Commands, WrongUsage, add_data, data_of, whole
+from .common.log_format import add_log_format, json_log
 
 if TYPE_CHECKING:
     from ..cluster.config.settings import ClusterConfig, NodeConfig
     from ..cluster.directory.layout import FormattedCluster
     from ..cluster.directory.process_registry import NodeProcess
     from ..cluster.launch.child_interpreter import Command
+    from ..cluster.monitoring.json_log import JsonLog
     from ..cluster.node.reports import NodeReport
 
 
@@ -68,6 +70,7 @@ def register(commands: Commands) -> None:
         help="create DATA/secrets, which all machines of a secure cluster copy, and end",
     )
     node.add_argument("--no-secure", action="store_true", help="open a cluster that was secure to everybody")
+    add_log_format(node)
     node.set_defaults(run=run_node)
 
 
@@ -155,7 +158,9 @@ def run_node(arguments: argparse.Namespace) -> int:
         place = formatted.config.data_of(formatted.config.node(node_id))
         print(f"node {node_id} of cluster {formatted.cluster_id} has its data in {place}")
         return 0
-    return run_in_foreground(formatted_node(config, node_id, opening=arguments.no_secure), node_id)
+    return run_in_foreground(
+        formatted_node(config, node_id, opening=arguments.no_secure), node_id, log=json_log(arguments, node_id)
+    )
 
 
 def _make_secrets(config: "ClusterConfig") -> None:
@@ -170,7 +175,9 @@ def _make_secrets(config: "ClusterConfig") -> None:
     print(f"the secrets are in {place}: copy this directory into the data directory of each other machine")
 
 
-def run_in_foreground(formatted: "FormattedCluster", node_id: int, users: dict[str, str] | None = None) -> int:
+def run_in_foreground(
+    formatted: "FormattedCluster", node_id: int, users: dict[str, str] | None = None, log: "JsonLog | None" = None
+) -> int:
     """Run a node in this process, and return its exit code. `users` get these passwords when it serves."""
     from ..cluster.directory.process_registry import forget_myself, record
     from ..cluster.launch.start_topics import creating_topics
@@ -179,7 +186,7 @@ def run_in_foreground(formatted: "FormattedCluster", node_id: int, users: dict[s
     record(formatted.directory, node_id, os.getpid())
     try:
         with creating_topics(formatted, lambda sentence: print(sentence, flush=True), users or {}):
-            return node_process.run_node(formatted, node_id, _Foreground(node_id), foreground=True)
+            return node_process.run_node(formatted, node_id, _Foreground(node_id), foreground=True, json_log=log)
     finally:
         forget_myself(formatted.directory, node_id)
 

@@ -1,6 +1,7 @@
 """`topic create|list|describe|delete`. `alter` and `configs` are in `topic_changes`."""
 
 import argparse
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from . import topic_changes
@@ -10,6 +11,9 @@ from .common.majority import lost_since, warn_if_lost
 
 if TYPE_CHECKING:
     from ..actors.messages.describe_cluster import TopicDescription
+    from .topic_sizes import Extent, Place
+
+_ABOUT_RATES = "SIZE is that of the leader's log. RECORDS/S is the mean of the last minute, by the records' timestamps."
 
 
 def register(commands: Commands) -> None:
@@ -37,17 +41,21 @@ def register(commands: Commands) -> None:
     listing = verbs.add_parser(
         "list",
         help="list topics",
+        notes=_ABOUT_RATES,
         examples="""
             barnabas topic list
+            barnabas topic list --long       with partitions, offsets, sizes and rates
             barnabas topic list --json
         """,
     )
+    listing.add_argument("--long", "-l", action="store_true", help="show a table with sizes and rates")
     add_json(listing)
     listing.set_defaults(run=run_list)
 
     describe = verbs.add_parser(
         "describe",
-        help="show leaders, replicas and configs of topics",
+        help="show leaders, replicas, offsets, sizes and configs of topics",
+        notes=_ABOUT_RATES,
         examples="""
             barnabas topic describe                  all topics
             barnabas topic describe orders --json
@@ -96,6 +104,8 @@ def run_create(arguments: argparse.Namespace) -> int:
 def run_list(arguments: argparse.Namespace) -> int:
     from .common.output import as_json
 
+    if arguments.long:
+        return _list_long(arguments)
     with admin_of(arguments) as admin:
         names = admin.list_topics(timeout=arguments.timeout)
     if arguments.json:
@@ -106,20 +116,54 @@ def run_list(arguments: argparse.Namespace) -> int:
     return 0
 
 
+def _list_long(arguments: argparse.Namespace) -> int:
+    from .common.output import as_json, table
+    from .topic_sizes import rate_text, size_text, total
+
+    descriptions, _, extents = _described(arguments, None)
+    rows = []
+    for topic in descriptions:
+        own = [extents[topic.name, partition.index] for partition in topic.partitions]
+        offsets = total(None if each.start is None or each.end is None else each.end - each.start for each in own)
+        shape = (topic.name, len(own), max(len(each.replicas) - len(each.adding) for each in topic.partitions))
+        rows.append((*shape, offsets, total(each.size for each in own), total(each.records_per_s for each in own)))
+    if arguments.json:
+        keys = ("name", "partitions", "replication", "offsets", "size", "records_per_s")
+        as_json([dict(zip(keys, row, strict=True)) for row in rows])
+    else:
+        shown = [(*row[:3], _known(row[3]), size_text(row[4]), rate_text(row[5])) for row in rows]
+        table(("TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "SIZE", "RECORDS/S"), shown)
+    return 0
+
+
 def run_describe(arguments: argparse.Namespace) -> int:
     from .common.output import as_json
 
-    with admin_of(arguments) as admin:
-        descriptions = admin.describe_topics(arguments.topics or None, timeout=arguments.timeout)
-        cluster = admin.describe_cluster(timeout=arguments.timeout)
-    if warn_if_lost(cluster):
-        descriptions = [_without_leaders(description) for description in descriptions]
+    descriptions, since, extents = _described(arguments, arguments.topics or None)
     if arguments.json:
-        as_json([{**_plain(description), "no_majority_since": lost_since(cluster)} for description in descriptions])
+        as_json([{**_plain(description, extents), "no_majority_since": since} for description in descriptions])
         return 0
     for description in descriptions:
-        _show(description)
+        _show(description, extents)
     return 0
+
+
+def _described(
+    arguments: argparse.Namespace, names: list[str] | None
+) -> "tuple[list[TopicDescription], str | None, Mapping[Place, Extent]]":
+    """Return the topics, since when the cluster has no majority, and the logs of the partitions."""
+    from .topic_sizes import extents
+
+    with admin_of(arguments) as admin:
+        descriptions = admin.describe_topics(names, timeout=arguments.timeout)
+        cluster = admin.describe_cluster(timeout=arguments.timeout)
+        if warn_if_lost(cluster):
+            descriptions = [_without_leaders(description) for description in descriptions]
+        return descriptions, lost_since(cluster), extents(admin, descriptions)
+
+
+def _known(number: float | None) -> object:
+    return "-" if number is None else number
 
 
 def run_delete(arguments: argparse.Namespace) -> int:
@@ -135,7 +179,7 @@ def _without_leaders(description: "TopicDescription") -> "TopicDescription":
     return replace(description, partitions=[replace(partition, leader=-1) for partition in description.partitions])
 
 
-def _plain(description: "TopicDescription") -> dict[str, object]:
+def _plain(description: "TopicDescription", extents: "Mapping[Place, Extent]") -> dict[str, object]:
     return {
         "name": description.name,
         "id": description.id,
@@ -150,14 +194,16 @@ def _plain(description: "TopicDescription") -> dict[str, object]:
                 "isr": partition.isr,
                 "elr": partition.elr,
                 "offline": partition.offline,
+                **extents[description.name, partition.index]._asdict(),
             }
             for partition in description.partitions
         ],
     }
 
 
-def _show(description: "TopicDescription") -> None:
+def _show(description: "TopicDescription", extents: "Mapping[Place, Extent]") -> None:
     from .common.output import numbers, table, wrapped
+    from .topic_sizes import rate_text, size_text
 
     durability = description.configs.get("durability", "?")
     meaning = {"fsync": "acknowledged records are on disk", "os": "acknowledged records are in the page cache"}.get(
@@ -175,7 +221,7 @@ def _show(description: "TopicDescription") -> None:
             advice = f"Remove the cause; restart node {broker} only if the replica stays offline."
             print(wrapped(f"{where}: its event ReplicaOffline says why. {advice}", indent=2))
     table(
-        ("PARTITION", "LEADER", "EPOCH", "REPLICAS", "IN SYNC", "ELIGIBLE"),
+        ("PARTITION", "LEADER", "EPOCH", "REPLICAS", "IN SYNC", "ELIGIBLE", "START", "END", "SIZE", "RECORDS/S"),
         [
             (
                 partition.index,
@@ -184,7 +230,12 @@ def _show(description: "TopicDescription") -> None:
                 numbers(partition.replicas),
                 numbers(partition.isr),
                 numbers(partition.elr),
+                _known(extent.start),
+                _known(extent.end),
+                size_text(extent.size),
+                rate_text(extent.records_per_s),
             )
             for partition in description.partitions
+            for extent in [extents[description.name, partition.index]]
         ],
     )

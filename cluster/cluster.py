@@ -36,6 +36,7 @@ from .config.overrides import (
     Topics,
     with_broker_configs,
     with_listeners,
+    with_metrics,
     with_registry,
     with_secure,
     with_topics,
@@ -96,6 +97,7 @@ class Cluster:
         registry: bool = False,
         secure: bool | None = None,
         listeners: Listeners | None = None,
+        metrics: bool = False,
     ) -> None:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults`, `like` and
         `broker_configs` override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
@@ -111,6 +113,8 @@ class Cluster:
         that was secure stays so, unless `secure` is False.
 
         `listeners` gives each broker more ports for Kafka clients. Each item has the keys of [[node.listener]].
+
+        With `metrics` each broker and controller serves metrics and health checks at a free port.
         """
         self._has_config = config is not None
         if config is None:
@@ -128,6 +132,8 @@ class Cluster:
         self._secure = secure
         if registry:
             config = with_registry(config)
+        if metrics:
+            config = with_metrics(config)
         if topics:
             config = with_topics(config, topics)
         self._broker_configs = dict(broker_configs or {})
@@ -344,6 +350,11 @@ class Cluster:
         if self.formatted.registry is None:
             raise NotPossible("this cluster has no schema registry: create it with registry=True")
         return self.formatted.registry
+
+    @property
+    def metrics(self) -> dict[int, str]:
+        """The URL "http://127.0.0.1:PORT" of each node that serves `/metrics` and `/health/ready`, by its id."""
+        return self.formatted.metrics
 
     @property
     def directory(self) -> Path:

@@ -145,6 +145,7 @@ def fork_config(snapshot: Snapshot) -> ClusterConfig:
             kafka=node.kafka if node.kafka_endpoint is None else FREE_KAFKA_PORT,
             advertised=None,
             http=FREE_KAFKA_PORT,
+            metrics=node.metrics and FREE_KAFKA_PORT,
             listeners=tuple(replace(each, address=FREE_KAFKA_PORT, advertised="") for each in node.listeners),
         )
         for node in config.nodes

@@ -15,6 +15,7 @@ from threading import Thread
 
 from ..storage.disk.interface import DiskReader, Flushable, FlushTask, Generation, JobId, StorageError
 from ..storage.disk.jobs import Job
+from .clock import monotonic
 
 JOB_THREADS = 2
 
@@ -28,7 +29,10 @@ class BackgroundWork:
         post: Callable[[Callable[[], None]], None],
         synced: Callable[[Generation], None],
         job_done: Callable[[JobId, object, str | None], None],
+        flush_took: Callable[[float], None] | None = None,
     ) -> None:
+        self._flush_took = flush_took  # gets the seconds from the start of each flush until the loop learns of its end
+        self._flush_began = 0.0
         self.flushing = False
         self._disk = disk
         self._post = post
@@ -44,6 +48,8 @@ class BackgroundWork:
         if self.flushing or not self._disk.dirty():
             return
         self.flushing = True
+        if self._flush_took is not None:
+            self._flush_began = monotonic()
         if self._flusher is None:
             self._flusher = Thread(target=self._run_flushes, name="flush", daemon=True)
             self._flusher.start()
@@ -79,6 +85,8 @@ class BackgroundWork:
 
     def _flushed(self, flush: FlushTask, error: Exception | None) -> None:
         self.flushing = False
+        if self._flush_took is not None:
+            self._flush_took(monotonic() - self._flush_began)
         if isinstance(error, StorageError):
             self._disk.finish_flush(flush, error)
         if error is not None:

@@ -65,7 +65,9 @@ class HttpServer:
         refusal: Callable[[int, str], Response],
         max_body: int,
         log: Callable[[str], None],
+        max_connections: int | None = None,
     ) -> None:
+        self._max_connections = max_connections or MAX_CONNECTIONS
         self.handle = handle
         self.refusal = refusal
         self.max_body = max_body
@@ -115,10 +117,10 @@ class HttpServer:
 
     def make_room(self) -> None:
         """Drop the clients that have kept the server waiting longest, until it is within its limits."""
-        while len(self.connections) > MAX_CONNECTIONS and self.waiting:
+        while len(self.connections) > self._max_connections and self.waiting:
             strangers = [each for each in self.waiting if not each.served]
-            slowest = strangers[0] if len(strangers) > MAX_CONNECTIONS // 4 else next(iter(self.waiting))
-            slowest.drop(503, f"The server has {MAX_CONNECTIONS} connections already: try again.")
+            slowest = strangers[0] if len(strangers) > self._max_connections // 4 else next(iter(self.waiting))
+            slowest.drop(503, f"The server has {self._max_connections} connections already: try again.")
         while self.held > MAX_HELD and (holder := next((each for each in self.waiting if each.held > MAX_HEAD), None)):
             holder.refuse(503, "The server has too many large requests at once: try again.")
 

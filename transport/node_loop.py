@@ -174,6 +174,7 @@ class NodeLoop:
     on_turn              called on the loop after each turn. It can read what the actors have learned, and subscribe or
                          watch
     on_slow              called when a handler was slow, with its input and the seconds that it took
+    on_flushed           called with the seconds that a flush took
     on_another_version   called when a peer runs another release, with its endpoint and the error; by default this is
                          logged
     on_redirected        called when an endpoint is a Kafka port, with the endpoint and the one that replaces it
@@ -211,6 +212,7 @@ class NodeLoop:
         on_refused: Callable[[str, Refusal | None], None] | None = None,
         log: Callable[[str], None] = _to_stderr,
         signals: Mapping[int, Callable[[], None]] | None = None,
+        on_flushed: Callable[[float], None] | None = None,
     ) -> None:
         self.endpoint = ""  # set before `on_start` is called
         self.broadcast_endpoint: str | None = None
@@ -234,6 +236,7 @@ class NodeLoop:
         self._on_event = on_event
         self._on_turn = on_turn
         self._on_slow = on_slow
+        self._on_flushed = on_flushed
         self._on_stop = on_stop
         self._on_another_version = on_another_version or self._log_another_version
         self._on_redirected = on_redirected
@@ -363,7 +366,7 @@ class NodeLoop:
         node = self._node = self._make_node(self.endpoint)
         # every disk has the methods for flushing; the type of `node.disk` hides them from actors
         disk = self._disk or cast(Flushable, node.disk)
-        self._background = BackgroundWork(disk, self._post, self._synced, self._job_done)
+        self._background = BackgroundWork(disk, self._post, self._synced, self._job_done, self._on_flushed)
         for endpoint in self._first_subscriptions:
             self.subscribe(endpoint)
         for endpoint in self._first_watched:

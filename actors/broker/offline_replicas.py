@@ -69,6 +69,9 @@ class OfflineReplicas:
         self._changed = changed
         self._offline: dict[Partition, _Offline] = {}
 
+    def __len__(self) -> int:
+        return len(self._offline)
+
     def __contains__(self, partition: object) -> bool:
         return partition in self._offline
 

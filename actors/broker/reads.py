@@ -29,7 +29,7 @@ from ...storage.log.log import Log, OffsetNotInLog
 from ...storage.log.stored_records import StoredRecords
 from ...storage.records.batch import HEADER_SIZE, iter_headers
 from ..errors import ErrorCode
-from ..kernel import Address, Context, Millis, Payload, Timer
+from ..kernel import Address, Context, Millis, Payload, Timer, node_of
 from ..messages.consume import (
     EARLIEST,
     LATEST,
@@ -49,6 +49,7 @@ from ..messages.epoch_ends import EpochEndsFound, EpochQuery, FindEpochEnds, Fou
 from ..messages.partial_reads import CheckRecords, ConsumePartly, PartlyConsumed
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import Replica
+from ..topic_traffic import TopicTraffic
 from .served_partitions import ServedPartitions
 
 MAX_READ_BYTES = 8 << 20
@@ -106,6 +107,12 @@ class Reads:
         self.ready: dict[int, None] = {}  # delayed reads for which records were committed
         self._last_id = 0
         self._searches: deque[_Search] = deque()  # unfinished `FindOffsets` requests, which take turns
+        self.traffic: TopicTraffic | None = None  # None: the node serves no metrics
+
+    @property
+    def waiting(self) -> int:
+        """The number of delayed reads."""
+        return len(self._delayed)
 
     def consume(self, sender: Address, request: Consume, ctx: Context) -> None:
         """Answer a read at once, or delay it."""
@@ -177,6 +184,8 @@ class Reads:
             left = max(0, left - given)
         if not (anyway or failed or (size > 0 and missing <= 0)):
             return False
+        if self.traffic is not None and node_of(sender) != node_of(ctx.me):  # a coordinator is no consumer
+            self.traffic.consumed(parts)
         ctx.send(sender, Consumed(request.id, parts))
         return True
 

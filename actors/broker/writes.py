@@ -25,6 +25,7 @@ from ..messages.transactions import AbortInPartitions, WriteMarkers
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from ..replication.replica import PartitionLeaderRole, Replica
+from ..topic_traffic import TopicTraffic
 from .batch_validation import InvalidRecords, validate_batch
 from .produce_purgatory import ProducePurgatory
 from .refused_batches import REMEMBERED_MS, OvertakingGuard
@@ -87,6 +88,7 @@ class Writes:
         self.guard = OvertakingGuard()
         self.markers = Markers(served, self.purgatory, appended, advance, failed)
         self.verifications = Verifications(served, self.markers, self.produce)
+        self.traffic: TopicTraffic | None = None  # None: the node serves no metrics
         self._expiring = False  # whether the timer for timeouts in the purgatory is running
 
     def produce(self, sender: Address, request: Produce, ctx: Context) -> None:
@@ -101,6 +103,10 @@ class Writes:
             except PARTITION_ERRORS as error:
                 self._on_failure(batch.partition, error, ctx)
                 answer = ProducedBatch(batch.partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error))
+            if self.traffic is not None:
+                counts = self.traffic.of(batch.partition.topic)
+                counts.produce_requests += not self.verifications.resuming
+                counts.failed_produce_requests += answer is not None and answer.error is not ErrorCode.NONE
             if answer is not None:
                 done.append(answer)
                 if answer.error is not ErrorCode.NONE:
@@ -207,6 +213,10 @@ class Writes:
             except DiskFull as error:
                 return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error), refused=True)
             touched[partition] = replica
+            if self.traffic is not None:
+                counts = self.traffic.of(partition.topic)
+                counts.bytes_in += header.size
+                counts.records_in += header.count
         if not (rules.append_time or (first is not None and self._served_partitions.like_kafka)):
             time = -1  # Kafka names a time for every repeated batch
         if request.acks == -1:

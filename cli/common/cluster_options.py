@@ -36,6 +36,12 @@ def add_cluster_options(parser: Parser) -> None:
         "--registry-port", type=positive, metavar="PORT", help="the same, at this port (default: a free port)"
     )
     parser.add_argument(
+        "--metrics",
+        type=positive,
+        metavar="PORT",
+        help="serve metrics for Prometheus and health checks; node N gets PORT + N - 1",
+    )
+    parser.add_argument(
         "--secure",
         action=argparse.BooleanOptionalAction,
         help="encrypt all connections, demand logins, and deny what no ACL allows; --no-secure opens a secure cluster",
@@ -68,9 +74,16 @@ def is_shipped(name: str | None) -> bool:
 
 
 def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "ClusterConfig":
-    """Apply --kafka, --topic, --like, --registry, --secure and --chaos."""
+    """Apply --kafka, --topic, --like, --registry, --metrics, --secure and --chaos."""
     from ...cluster.config.broker_configs import with_like
-    from ...cluster.config.overrides import for_chaos, with_kafka_ports, with_registry, with_secure, with_topics
+    from ...cluster.config.overrides import (
+        for_chaos,
+        with_kafka_ports,
+        with_metrics,
+        with_registry,
+        with_secure,
+        with_topics,
+    )
 
     if arguments.secure is not None:
         config = with_secure(config, secure=arguments.secure)
@@ -82,4 +95,6 @@ def with_options(config: "ClusterConfig", arguments: argparse.Namespace) -> "Clu
         config = with_kafka_ports(config, arguments.kafka)
     if arguments.registry or arguments.registry_port is not None:
         config = with_registry(config, arguments.registry_port)
+    if arguments.metrics is not None:
+        config = with_metrics(config, arguments.metrics)
     return for_chaos(config) if arguments.chaos else config

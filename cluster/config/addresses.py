@@ -47,6 +47,11 @@ class Endpoint(NamedTuple):
         return self.host == EVERY_INTERFACE if address is None else address.is_unspecified
 
     @property
+    def from_here(self) -> "Endpoint":
+        """The address by which a program on the same machine reaches this one."""
+        return Endpoint("[::1]" if ":" in self.host else "127.0.0.1", self.port) if self.is_wildcard else self
+
+    @property
     def place(self) -> tuple[str, int]:
         """A key that is equal for two endpoints if two sockets cannot listen on both."""
         address = self._ip()

@@ -10,6 +10,7 @@ from msgspec.structs import asdict, replace
 
 from .addresses import Endpoint
 from .broker_configs import FIELDS, applied
+from .link_ports import LOOPBACK
 from .listeners import complete_table
 from .loading import configs_as_text
 from .rules import problems
@@ -79,16 +80,32 @@ def with_listeners(config: ClusterConfig, listeners: Listeners) -> ClusterConfig
 
 def with_kafka_ports(config: ClusterConfig, first: int) -> ClusterConfig:
     """Let the broker of node N serve Kafka clients at port `first` + N - 1, or + N if there is a node 0."""
-    lowest = min(1, *(node.id for node in config.nodes))
+    nodes = (
+        replace(node, kafka=_numbered(config, node, node.kafka_endpoint or node.endpoint, first))
+        if node.is_broker
+        else node
+        for node in config.nodes
+    )
+    return _checked(replace(config, nodes=tuple(nodes)))
+
+
+def with_metrics(config: ClusterConfig, first: int | None = None) -> ClusterConfig:
+    """Let each broker and controller serve metrics: at ports that are numbered like those for Kafka clients, or else at
+    its present port or a free one.
+    """
     nodes = []
     for node in config.nodes:
-        if node.is_broker:
-            port = first + node.id - lowest
-            if not 0 < port < 65536:
-                raise ConfigError(f"node {node.id} would get the port {port}, expected a port from 1 to 65535.")
-            node = replace(node, kafka=Endpoint((node.kafka_endpoint or node.endpoint).host, port).plain)
-        nodes.append(node)
+        at = node.metrics_endpoint or Endpoint(LOOPBACK, 0)
+        address = at.plain if first is None or node.is_client else _numbered(config, node, at, first)
+        nodes.append(node if node.is_client else replace(node, metrics=address))
     return _checked(replace(config, nodes=tuple(nodes)))
+
+
+def _numbered(config: ClusterConfig, node: NodeConfig, at: Endpoint, first: int) -> str:
+    port = first + node.id - min(1, *(each.id for each in config.nodes))
+    if not 0 < port < 65536:
+        raise ConfigError(f"node {node.id} would get the port {port}, expected a port from 1 to 65535.")
+    return Endpoint(at.host, port).plain
 
 
 def with_registry(config: ClusterConfig, port: int | None = None) -> ClusterConfig:

@@ -37,7 +37,7 @@ def _keep_ports(node: NodeConfig, before: NodeConfig) -> NodeConfig:
 
 def _by_purpose(node: NodeConfig) -> dict[int | str, Endpoint]:
     """Listeners may be added and removed between two starts, so their names identify them."""
-    names = [listener.name for listener in node.listeners]
+    names = [listener.name for listener in node.listeners] + [" metrics"] * bool(node.metrics)  # no name has a blank
     purposes: list[int | str] = [*range(len(node.endpoints) - len(names)), *names]
     return dict(zip(purposes, node.endpoints, strict=True))
 

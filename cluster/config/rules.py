@@ -21,6 +21,7 @@ def problems(config: ClusterConfig) -> Iterator[Problem]:
     yield from _addresses(config)
     yield from _identities(config)
     yield from _registry(config)
+    yield from _metrics(config)
     yield from security_problems(config)
     yield from _places(config)
     yield from _advertised(config)
@@ -85,6 +86,16 @@ def _registry(config: ClusterConfig) -> Iterator[Problem]:
             first = path
 
 
+def _metrics(config: ClusterConfig) -> Iterator[Problem]:
+    for index, node in enumerate(config.nodes):
+        if node.metrics is not None and node.is_client:
+            text = f"`metrics` in [[node]] is given to a {node.actors[0]}, expected a broker or a controller"
+            yield Problem(("node", index, "metrics"), text)
+        elif node.metrics is not None and config.level == 1:
+            text = "[[node]] has `metrics`, which release 0.2.0 cannot read; expected a `level` above 1"
+            yield Problem(("node", index, "metrics"), text)
+
+
 class _Port(NamedTuple):
     """An address at which a node listens."""
 
@@ -111,6 +122,8 @@ def _ports(config: ClusterConfig, index: int) -> Iterator[_Port]:
         yield _Port(("node", index, "kafka"), node.kafka_endpoint, True, node.advertised is not None)
     if node.http_endpoint is not None:
         yield _Port(("node", index, "http"), node.http_endpoint, True, True)
+    if node.metrics_endpoint is not None:
+        yield _Port(("node", index, "metrics"), node.metrics_endpoint, True, True)
     for number, given in enumerate(node.listeners):
         has_login = given.has_sasl or with_defaults(given, config.broker.given).client_auth == "required"
         path = ("node", index, "listener", number, "address")
@@ -312,7 +325,6 @@ def _first_given(config: ClusterConfig, *keys: str) -> str:
 
 def _listening(node: NodeConfig) -> tuple[tuple[str, str], ...]:
     listening = ("address", node.address), ("broadcast", node.broadcast), ("http", node.http)
-    advertised = () if node.advertised is None else (("advertised", node.advertised),)
-    return (
-        (*listening, *advertised) if node.kafka == NO_KAFKA_PORT else (*listening, ("kafka", node.kafka), *advertised)
-    )
+    kafka = None if node.kafka == NO_KAFKA_PORT else node.kafka
+    optional = ("kafka", kafka), ("advertised", node.advertised), ("metrics", node.metrics)
+    return (*listening, *((key, address) for key, address in optional if address is not None))

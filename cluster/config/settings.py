@@ -238,6 +238,7 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"liste
     workload: Workload | None = None  # of a producer or consumer; None means the defaults
     http: Text = FREE_KAFKA_PORT  # HOST:PORT for the clients of a schema registry; port 0 means a free port
     listeners: tuple[Listener, ...] = ()  # for Kafka clients, beside the one at `kafka`
+    metrics: Text | None = None  # HOST:PORT for Prometheus and health checks; port 0 means a free port, None no port
 
     @property
     def is_client(self) -> bool:
@@ -279,19 +280,29 @@ class NodeConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"liste
         return _endpoint(self.http) if self.is_registry else None
 
     @property
+    def metrics_endpoint(self) -> Endpoint | None:
+        return None if self.metrics is None else _endpoint(self.metrics)
+
+    @property
     def endpoints(self) -> tuple[Endpoint, ...]:
-        """All addresses at which this node listens: for nodes and clients, for its broadcast, and for Kafka or HTTP."""
+        """All addresses at which this node listens: for nodes and clients, for its broadcast, for Kafka or HTTP, and
+        for metrics.
+        """
         third = self.kafka_endpoint or self.http_endpoint
         further = (listener.endpoint for listener in self.listeners)
-        return (self.endpoint, self.broadcast_endpoint, *(() if third is None else (third,)), *further)
+        found = (self.endpoint, self.broadcast_endpoint, third, *further, self.metrics_endpoint)
+        return tuple(endpoint for endpoint in found if endpoint is not None)
 
     def listening_at(self, endpoints: Iterable[Endpoint]) -> "NodeConfig":
         """Return the same node with other `endpoints`, in the order of the property."""
         address, broadcast, *rest = endpoints
+        metrics = self.metrics and rest.pop().plain
         count = len(rest) - len(self.listeners)
         plain = {"http" if self.is_registry else "kafka": endpoint.plain for endpoint in rest[:count]}
         listeners = (replace(each, address=at.plain) for each, at in zip(self.listeners, rest[count:], strict=True))
-        return replace(self, address=str(address), broadcast=str(broadcast), listeners=tuple(listeners), **plain)
+        return replace(
+            self, address=str(address), broadcast=str(broadcast), listeners=tuple(listeners), metrics=metrics, **plain
+        )
 
     @property
     def kafka_advertised(self) -> str | None:

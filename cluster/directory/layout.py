@@ -76,6 +76,12 @@ class FormattedCluster(msgspec.Struct, frozen=True):
         return ",".join(place for place in places if place is not None)
 
     @property
+    def metrics(self) -> dict[int, str]:
+        """The URL of each node that serves metrics, by its id."""
+        found = {node.id: node.metrics_endpoint for node in self.config.nodes}
+        return {node: f"http://{at.from_here.plain}" for node, at in found.items() if at is not None}
+
+    @property
     def registry(self) -> str | None:
         """The URL of the schema registry. None if the cluster has none, or if only another machine knows its port."""
         node = self.config.registry
@@ -172,6 +178,8 @@ def write_formatted(formatted: FormattedCluster) -> None:
             del node["http"]  # release 0.2.0 refuses the key
         if not node["listener"]:
             del node["listener"]  # this one too
+        if node["metrics"] is None:
+            del node["metrics"]
     data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)
 

@@ -117,6 +117,8 @@ def prepare_broker(
             say(f"the broker starts without records: its last start had them in {before}, and {directory} has none")
         (data / RUNTIME_FILE).unlink()
         stored = None
+    if node.metrics is not None and config.level == 1:
+        raise ClusterRefused(f"the cluster in {data} is pinned to level 1, which has no metrics.")
     config = replace(config, nodes=(node,))
     if stored is None and identity is None:
         name_cluster(config, service.cluster_id)

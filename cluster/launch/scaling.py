@@ -28,6 +28,7 @@ def another(formatted: FormattedCluster, node_id: int | None = None, rack: str |
     model = formatted.config.brokers[0]  # the clients of a listener need it on each broker
     listeners = tuple(replace(each, address=FREE_KAFKA_PORT, advertised="") for each in model.listeners)
     node = NodeConfig(id=max(taken) + 1 if node_id is None else node_id, actors=("broker",), rack=rack)
+    node = replace(node, metrics=model.metrics and FREE_KAFKA_PORT)
     return replace(
         node, listeners=listeners, kafka=NO_KAFKA_PORT if listeners and not model.kafka_endpoint else node.kafka
     )

@@ -11,6 +11,7 @@ import sys
 import warnings
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from ...actors.events.node import FaultsInjected
 from ...actors.kernel import Address, Event, address
@@ -29,6 +30,9 @@ from .allocator import keep_freed_memory
 from .reports import NodeReport, ReportChannel
 from .start import finish, opened_node
 
+if TYPE_CHECKING:
+    from ..monitoring.json_log import JsonLog, Level
+
 GC_THRESHOLDS = (50_000, 20, 20)
 """A node creates many objects that live long, and few of them are in cycles. With Python's default thresholds, a node
 that reads a decision about thousands of partitions spends half of the time in the garbage collector, which walks
@@ -45,19 +49,32 @@ def run_forked(formatted: FormattedCluster, which: int, channel: ReportChannel) 
     return run_links(formatted, channel, _to_log(formatted.directory / LINKS_LOG))
 
 
-def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, *, foreground: bool = False) -> int:
+def run_node(
+    formatted: FormattedCluster,
+    node_id: int,
+    channel: ReportChannel,
+    *,
+    foreground: bool = False,
+    json_log: "JsonLog | None" = None,
+) -> int:
     """Run a node until it is told to stop, and return its exit code. Call this function once, in a separate process.
 
     In the foreground, the node writes its log to standard error, and Ctrl-C stops it too. If a shell has started it in
-    the background, SIGINT is ignored, and Ctrl-C does not stop it.
+    the background, SIGINT is ignored, and Ctrl-C does not stop it. `json_log` gets the log and the events instead.
     """
     node = formatted.config.node(node_id)
     directory = formatted.config.data_of(node)
     forget_failure(formatted.directory, node_id)
-    say: Callable[[str], None] = _say
+    write: Callable[[str], None] = _say
+
+    def say(sentence: str, level: "Level" = "warning") -> None:
+        if json_log is None:
+            write(sentence)
+        else:
+            json_log.text(sentence, level)
 
     def failed(sentence: str, taken: str = "") -> int:
-        say(sentence)
+        say(sentence, "error")
         record_failure(formatted.directory, node_id, sentence)
         channel.tell(NodeReport("failed", node_id, sentence, taken=taken))
         return 1
@@ -65,7 +82,7 @@ def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, 
     try:
         directory.mkdir(parents=True, exist_ok=True)
         if not foreground:
-            say = _to_log(directory / LOG_FILE)
+            write = _to_log(directory / LOG_FILE)
     except OSError as error:
         reason = (error.strerror or "impossible").lower()
         return failed(
@@ -76,11 +93,13 @@ def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, 
     gc.freeze()  # imported modules stay in memory that is shared with the launcher
     gc.set_threshold(*GC_THRESHOLDS)
     keep_freed_memory()
-    say(f"node {node_id} starts as process {os.getpid()} at {node.address}")
+    say(f"node {node_id} starts as process {os.getpid()} at {node.address}", "info")
     interruptible = foreground and signal.getsignal(signal.SIGINT) is not signal.SIG_IGN
     try:
         endings = (signal.SIGTERM, *(signal.SIGINT,) * interruptible)
-        ended = _live(formatted, node_id, directory, channel, endings, say)
+        ended = _live(
+            formatted, node_id, directory, channel, endings, say, None if json_log is None else json_log.event
+        )
     except TransportError as error:
         sentence = f"node {node_id} cannot start: {with_advice(error)}"
         return failed(sentence, error.address if isinstance(error, PortTaken) else "")
@@ -88,7 +107,7 @@ def run_node(formatted: FormattedCluster, node_id: int, channel: ReportChannel, 
         return failed(f"node {node_id} cannot start: {error}")
     if ended.how not in (Ending.CLOSED, Ending.STOPPED):
         return failed(f"node {node_id} died: {ended.reason}")
-    say(f"node {node_id} ends: {ended.reason}")
+    say(f"node {node_id} ends: {ended.reason}", "info")
     return 0
 
 
@@ -99,6 +118,7 @@ def _live(
     channel: ReportChannel,
     endings: tuple[signal.Signals, ...],
     say: Callable[[str], None],
+    on_event: Callable[[Event], None] | None,
 ) -> Ended:
     formatted = claim_directory(formatted, node_id)
     obeying = InjectionWatcher(directory) if allowed(formatted) else None
@@ -117,7 +137,14 @@ def _live(
     if obeying is not None:
         signals[signal.SIGUSR2] = obey
     with opened_node(
-        formatted, node_id, system=system, tell=channel.tell, log=say, on_start=lambda _: obey(), signals=signals
+        formatted,
+        node_id,
+        system=system,
+        tell=channel.tell,
+        log=say,
+        on_start=lambda _: obey(),
+        signals=signals,
+        on_event=on_event,
     ) as (node_loop, write_event):
         return node_loop.run()
 

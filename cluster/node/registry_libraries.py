@@ -5,7 +5,6 @@ from importlib.util import find_spec
 from ..directory.layout import ClusterRefused
 
 MODULES = {
-    "h11": "h11",
     "jsonschema": "jsonschema",
     "google-re2": "re2",
     "protobuf": "google.protobuf",

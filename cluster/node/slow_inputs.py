@@ -15,8 +15,10 @@ class SlowInputs:
         self._log, self._clock = log, clock
         self._quiet_until = float("-inf")
         self._untold = 0
+        self.count = 0
 
     def note(self, what: str, seconds: float) -> None:
+        self.count += 1
         now = self._clock()
         if now < self._quiet_until and seconds < STALL_SECONDS:
             self._untold += 1

@@ -13,7 +13,7 @@ from ...actors.events.controller import BrokerUnfencedEvent
 from ...actors.kernel import Address, Event, address
 from ...actors.node import Node
 from ...actors.quota_meter import QuotaMeter
-from ...storage.disk.descriptors import descriptor_budget
+from ...storage.disk.descriptors import LEAST_SHARE, METRICS_DESCRIPTORS, descriptor_budget
 from ...storage.disk.flush import System
 from ...storage.disk.real import RealDisk
 from ...transport.clock import monotonic, monotonic_ns
@@ -32,6 +32,7 @@ from .slow_inputs import SlowInputs
 from .start_progress import StartProgress
 
 if TYPE_CHECKING:
+    from ..monitoring.server import MetricsServer
     from ..workloads.runner import WorkloadRunner
     from .registry_runner import RegistryRunner
 
@@ -52,6 +53,7 @@ def opened_node(
     make_disk: type[RealDisk] = RealDisk,
     make_node: MakeNode = Node,
     signals: Mapping[int, Callable[[], None]] | None = None,
+    on_event: Callable[[Event], None] | None = None,
 ) -> Iterator[tuple[NodeLoop, Callable[[Address, Event], None]]]:
     """Lock the data directory, which the caller has claimed, and assemble the node. Yield its loop, and a function that
     writes an event. `tell` gets the reports for the launcher. `sharers` divide the descriptors of this process.
@@ -81,6 +83,8 @@ def opened_node(
             tell(NodeReport("listening", node_id))
             progress.append(StartProgress(node_id, made, lambda: system.reads, tell))
             emit = partial(note, address(made.endpoint, node.actors[0]))
+            if monitor is not None:
+                monitor.start(node_loop.counters)
             if registry is not None:
                 registry.start(emit, refusals)
             if node.has_workload:
@@ -91,6 +95,8 @@ def opened_node(
         def over(ended: Ended) -> None:
             for watching in progress:
                 watching.close()
+            if monitor is not None:
+                monitor.stop()
             if registry is not None:
                 registry.stop()
             for workload in workloads:
@@ -101,6 +107,10 @@ def opened_node(
                 tell(NodeReport("unfenced", event.broker))
             added_brokers.note(event, node_loop)
             node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
+            if monitor is not None:
+                monitor.metrics.note(event)
+            if on_event is not None:
+                on_event(event)
 
         def refused(event: Event) -> None:
             log(f"{event.sentence()}: {event.cause}")
@@ -116,13 +126,24 @@ def opened_node(
             from .secure_node import secure_node
 
             keys, doorkeeper = secure_node(formatted, directory, made, refusals, meter)
+        slow_inputs = SlowInputs(log, lambda: monotonic_ns() / 1e9)
+        connections = max(LEAST_SHARE, budget.connections - (METRICS_DESCRIPTORS if node.metrics else 0))
+        listener = kafka_listener(formatted, node_id, made, log, connections, refusals, meter)
+        monitor: MetricsServer | None = None
+        if node.metrics is not None:
+            from ..monitoring import node_metrics, server
+
+            listeners = getattr(listener, "listeners", [listener] if listener else [])
+            counting = node_metrics.Counting(listeners, refusals, meter, lambda: slow_inputs.count)
+            metrics = node_metrics.NodeMetrics(formatted, node_id, made, counting)
+            monitor = stack.enter_context(closing(server.MetricsServer(formatted, node.metrics, made, metrics, log)))
         node_loop = NodeLoop(
             made,
             bind=place.bind,
             broadcast=place.broadcast,
             subscribe=place.subscribe,
             topics={"M": BROKER},
-            listener=kafka_listener(formatted, node_id, made, log, budget.connections, refusals, meter),
+            listener=listener,
             watch=place.watch,
             insecure=config.cluster.insecure,
             keys=keys,
@@ -131,7 +152,8 @@ def opened_node(
             on_start=begun,
             on_stop=over,
             on_event=note,
-            on_slow=SlowInputs(log, lambda: monotonic_ns() / 1e9).note,
+            on_slow=slow_inputs.note,
+            on_flushed=None if monitor is None else monitor.metrics.flushes.observe,
             log=log,
             signals=signals,
         )

@@ -9,6 +9,7 @@ from typing import NamedTuple
 CEILING = 65_536  # a process does not raise its limit beyond this
 OWN = 64  # for the event loop, the node's own log files, jobs, and the connections between nodes
 NATIVE = 1_024  # left for the connections of native clients, or an eighth if that is less
+METRICS_DESCRIPTORS = 64  # of the share of Kafka clients: for the connections of scrapers, and a client of the cluster
 LEAST_SHARE = 16
 
 MAX_OPEN_FILES = 4_096

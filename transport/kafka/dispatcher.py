@@ -31,8 +31,9 @@ from .supported_apis import handler_of, served_versions
 from .throttle import limits_of, throttled
 from .wire import Malformed
 
-if TYPE_CHECKING:  # only clusters that allow faults load it
+if TYPE_CHECKING:  # only clusters that allow faults or serve metrics load them
     from .faults.interceptor import Interceptor
+    from .request_metrics import RequestMetrics
 
 _ANY = Incarnation(0)
 _START = struct.Struct(">hhi")  # API key, version, correlation id
@@ -51,6 +52,7 @@ class Dispatcher:
     def __init__(self, state: ListenerState, connections: ConnectionTable) -> None:
         self.state = state
         self.interceptor: Interceptor | None = None  # None: the cluster does not allow faults
+        self.metrics: RequestMetrics | None = None  # None: the node serves no metrics
         self.watching: dict[RequestContext, _Watch] = {}
         self._connections = connections
         self._number = 0  # of the last request
@@ -128,6 +130,8 @@ class Dispatcher:
             session, image = connection.session, self.state.view.image
             short = short_produce(self, session, self._number, frame) if self.interceptor is None else None
             if short and not (image.security.quotas and limits_of(image, session, short.header.client)):
+                if self.metrics is not None:
+                    self.metrics.begin(short)
                 connection.exchanges.append(short)
                 connection.messages.append((short, BROKER, short.message))
                 return "Produce"
@@ -147,9 +151,14 @@ class Dispatcher:
             context.coroutine = run(request, context)
         else:
             context.coroutine = self.interceptor.handle(run, request, context, connection)
+        return self._start(connection, context)
+
+    def _start(self, connection: Connection, context: RequestContext) -> str:
+        if self.metrics is not None:
+            self.metrics.begin(context)
         connection.exchanges.append(context)
         self._resume(connection, context, None)
-        return header.api.name
+        return context.header.api.name
 
     def _begin_token(self, connection: Connection, frame: memoryview) -> str:
         """Begin a token of SASL that has no header. It never reaches the request log."""
@@ -159,9 +168,7 @@ class Dispatcher:
         self._number += 1
         context = RequestContext(self, connection.session, self._number, Header(APIS[KEY], 0, 0, None))
         context.coroutine = bare_token(bytes(frame), context)
-        connection.exchanges.append(context)
-        self._resume(connection, context, None)
-        return context.header.api.name
+        return self._start(connection, context)
 
     def _admit(self, connection: Connection, frame: memoryview) -> bool:
         """Decide whether a request is handled. Every request passes here, before it takes the short or the general
@@ -193,6 +200,8 @@ class Dispatcher:
         except Exception:  # noqa: BLE001  # no request may cost more than its connection
             self._failed(connection, f"{context.header.api.name} version {context.version}")
         context.done = True
+        if self.metrics is not None:
+            self.metrics.end(context, answer)
         exchanges, counters = connection.exchanges, self.state.counters
         while exchanges and exchanges[0].done:
             if parts := exchanges.popleft().parts:

@@ -20,7 +20,7 @@ class ListenerGroup:
     routes = SocketListener.routes
 
     def __init__(self, listeners: Sequence[SocketListener]) -> None:
-        self._listeners = tuple(listeners)
+        self.listeners = tuple(listeners)
         self._turns = deque(listeners)
         for number, listener in enumerate(listeners):
             listener.routes = f"{self.routes}{number}-"
@@ -28,37 +28,37 @@ class ListenerGroup:
             listener.connections.share_limit(listeners[0].connections)
 
     async def bind(self, loop: asyncio.AbstractEventLoop, ready: Callable[[], None]) -> None:
-        for listener in self._listeners:
+        for listener in self.listeners:
             await listener.bind(loop, ready)
 
     @property
     def pending(self) -> bool:
-        return any(listener.pending for listener in self._listeners)
+        return any(listener.pending for listener in self.listeners)
 
     def step(self, node: Node, now: Millis, wall: Millis) -> str:
         self._turns.rotate()
         return next(listener for listener in self._turns if listener.pending).step(node, now, wall)
 
     def reply(self, to: str, envelope: Envelope) -> None:
-        for listener in self._listeners:
+        for listener in self.listeners:
             if to.startswith(listener.routes):
                 listener.reply(to, envelope)
 
     def turned(self) -> None:
-        for listener in self._listeners:
+        for listener in self.listeners:
             listener.turned()
 
     def peer_dropped(self, endpoint: str) -> None:
-        for listener in self._listeners:
+        for listener in self.listeners:
             listener.peer_dropped(endpoint)
 
     def peer_back(self, endpoint: str) -> None:
-        for listener in self._listeners:
+        for listener in self.listeners:
             listener.peer_back(endpoint)
 
     async def drain(self, seconds: float) -> None:
-        await asyncio.gather(*(listener.drain(seconds) for listener in self._listeners))
+        await asyncio.gather(*(listener.drain(seconds) for listener in self.listeners))
 
     def close(self) -> None:
-        for listener in self._listeners:
+        for listener in self.listeners:
             listener.close()

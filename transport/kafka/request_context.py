@@ -76,7 +76,9 @@ class RequestContext:
     of this broker.
     """
 
-    __slots__ = ("_dispatcher", "coroutine", "done", "header", "number", "parts", "session")
+    __slots__ = ("_dispatcher", "began", "coroutine", "done", "header", "number", "parts", "session")
+
+    began: float  # set only while the node serves metrics
 
     def __init__(self, dispatcher: Dispatch, session: ClientSession, number: int, header: Header) -> None:
         self._dispatcher = dispatcher

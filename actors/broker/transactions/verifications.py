@@ -72,6 +72,11 @@ class Verifications:
         self._ending: _Verification | None = None  # the one whose batches are being resumed
         self._bytes = 0
 
+    @property
+    def resuming(self) -> bool:
+        """Whether the batch at hand has waited here."""
+        return self._ending is not None
+
     def admit(
         self,
         sender: Address,

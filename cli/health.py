@@ -1,0 +1,137 @@
+"""`health`: one line and an exit code, for probes and scripts."""
+
+import argparse
+import time
+from typing import TYPE_CHECKING
+
+from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, data_of, elsewhere, seconds, whole
+
+if TYPE_CHECKING:
+    from ..actors.messages.describe_cluster import Described
+    from ..client import Admin
+
+PAUSE_S = 0.1
+
+
+class Unhealthy(Exception):
+    """The text is the reason."""
+
+
+def register(commands: Commands) -> None:
+    health = commands.add_parser(
+        "health",
+        help="say in one line whether the cluster can take writes",
+        examples="""
+            barnabas health
+            barnabas health --wait 60                until it can, for a script that has just started it
+            barnabas health --node 2 --wait 60       until node 2 is ready; it needs `metrics`
+        """,
+        notes="The exit code is 0 only if the controllers have a majority, and every partition has a leader that\n"
+        "serves, enough replicas in sync, and room on their disks.",
+    )
+    add_cluster(health)
+    health.add_argument("--node", type=whole, metavar="N", help="ask only whether this node is ready")
+    health.add_argument("--wait", type=seconds, default=0.0, metavar="SECONDS", help="ask again so long until it is")
+    health.add_argument("--timeout", type=seconds, default=2.0, metavar="SECONDS", help="of each request (default: 2)")
+    add_json(health)
+    health.set_defaults(run=run_health)
+
+
+def run_health(arguments: argparse.Namespace) -> int:
+    from ..client.errors import BarnabasError
+    from ..cluster.directory.layout import ClusterRefused
+    from .common.output import as_json
+
+    if arguments.node is not None and elsewhere(arguments):
+        raise WrongUsage("--node finds the node by its data directory: give --data, or ask /health/ready at its port")
+    deadline = time.monotonic() + arguments.wait
+    while True:
+        try:
+            healthy, sentence = True, _of_cluster(arguments) if arguments.node is None else _of_node(arguments)
+        except (Unhealthy, BarnabasError, ClusterRefused) as error:
+            healthy, sentence = False, " ".join(str(error).split()).removesuffix(".")
+        if healthy or time.monotonic() >= deadline:
+            break
+        time.sleep(PAUSE_S)
+    if arguments.json:
+        as_json({"healthy": healthy, "reason": sentence})
+    else:
+        print(f"{'healthy' if healthy else 'unhealthy'}: {sentence}")
+    return int(not healthy)
+
+
+def _of_node(arguments: argparse.Namespace) -> str:
+    from http.client import HTTPConnection, HTTPException
+
+    from ..cluster.directory.discovery import existing
+
+    node = next((node for node in existing(data_of(arguments)).config.nodes if node.id == arguments.node), None)
+    if node is None or node.metrics_endpoint is None:
+        raise WrongUsage(f"the cluster has no node {arguments.node} with `metrics`, at whose port it would be asked")
+    connection = HTTPConnection(node.metrics_endpoint.from_here.plain, timeout=arguments.timeout)
+    try:
+        connection.request("GET", "/health/ready")
+        response = connection.getresponse()
+        sentence = f"node {node.id} is {response.read(1_000).decode(errors='replace').strip()}"
+    except (OSError, HTTPException) as error:
+        raise Unhealthy(f"node {node.id} does not answer at {node.metrics}: {error}") from None
+    finally:
+        connection.close()
+    if response.status != 200:
+        raise Unhealthy(sentence)
+    return sentence
+
+
+def _of_cluster(arguments: argparse.Namespace) -> str:
+    from .common.output import counted
+
+    with admin_of(arguments) as admin:
+        cluster = admin.describe_cluster(timeout=arguments.timeout)
+        _check_metadata(cluster)
+        _check_brokers(admin, cluster, arguments.timeout)
+    partitions = [partition for topic in cluster.topics for partition in topic.partitions]
+    behind = sum(len(each.isr) < len(each.replicas) - len(each.adding) for each in partitions)
+    serving = sum(not broker.fenced for broker in cluster.brokers)
+    sentence = (
+        f"{serving} of {counted(len(cluster.brokers), 'broker')} serving, {counted(len(partitions), 'partition')}"
+    )
+    return f"{sentence} writable" + (f", {behind} under-replicated" if behind else "")
+
+
+def _check_metadata(cluster: "Described") -> None:
+    from .common.majority import lost_since
+
+    if since := lost_since(cluster):
+        raise Unhealthy(f"the controllers have had no majority since {since}")
+    if all(broker.fenced for broker in cluster.brokers):
+        raise Unhealthy("no broker serves")
+    leaderless, short = [], []
+    for topic in cluster.topics:
+        for partition in topic.partitions:
+            least = min(int(topic.configs.get("min.insync.replicas", 1)), len(partition.replicas))
+            if partition.leader < 0:
+                leaderless.append(f"{topic.name}-{partition.index}")
+            elif len(partition.isr) < least:
+                short.append(f"{topic.name}-{partition.index}")
+    for names, lack in ((leaderless, "no leader"), (short, "too few replicas in sync")):
+        if names:
+            raise Unhealthy(f"{lack} for {names[0]}" + (f" and {len(names) - 1} more" if names[1:] else ""))
+
+
+def _check_brokers(admin: "Admin", cluster: "Described", timeout: float) -> None:
+    """Without a majority the metadata shows the past, and brokers notice that only after some seconds. So each broker
+    that counts as serving must answer, and each leader must prove its lease.
+    """
+    from ..client.errors import NotAuthorized, OperationTimeout
+
+    led = {each.leader: (topic.name, each.index) for topic in cluster.topics for each in topic.partitions}
+    for broker in (each.broker for each in cluster.brokers if not each.fenced):
+        try:
+            if admin.usable_bytes(broker, timeout=timeout) == 0:
+                raise Unhealthy(f"the disk of broker {broker} is full")
+            if broker in led:
+                admin.list_offsets([led[broker]], timeout=timeout)
+        except OperationTimeout:
+            raise Unhealthy(f"broker {broker} does not answer, or has lost contact with the controllers") from None
+        except NotAuthorized as error:
+            raise WrongUsage(f"`health` needs DESCRIBE on the cluster: {error}") from None

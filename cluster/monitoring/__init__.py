@@ -1,0 +1,1 @@
+"""What a node tells a monitoring system: metrics, health checks, and log lines in JSON."""

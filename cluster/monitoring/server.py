@@ -1,0 +1,102 @@
+"""The HTTP port of a node for metrics and health checks. It runs on the node's loop, so an answer proves that the loop
+lives.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+
+from ...actors.node import Node
+from ...client.errors import BarnabasError
+from ...transport.clock import monotonic
+from ...transport.http_server import HttpServer, Request, Response
+from ...transport.zmq_sockets.send_budget import Counters
+from ..directory.layout import FormattedCluster
+from ..directory.own_secrets import own_access
+from .health import why_not_ready
+from .node_metrics import NodeMetrics
+from .text import CONTENT_TYPE
+
+MAX_CONNECTIONS = 32  # a node has a few scrapers and probes, and its descriptors are for its clients
+
+CLUSTER_KEPT_S = 5.0
+"""The metrics of the cluster ask every broker, so they are collected at most so often."""
+
+PATHS = ("/metrics", "/metrics/cluster", "/health/live", "/health/ready")
+
+
+class MetricsServer:
+    """Binds the port when it is created, and raises TransportError if that fails. Call `start` and `stop` on the node's
+    loop, and `close` in any case.
+    """
+
+    _messages: Counters
+
+    def __init__(
+        self, formatted: FormattedCluster, address: str, node: Node, metrics: NodeMetrics, log: Callable[[str], None]
+    ) -> None:
+        self.metrics = metrics
+        self._node = node
+        self._formatted = formatted
+        self._one_scrape = asyncio.Lock()  # the slices of several scrapes would add up in one turn
+        self._cluster: Future[Response] | None = None  # the last collection, which may still run
+        self._cluster_at = 0.0  # its end
+        self._starting: asyncio.Task[None] | None = None
+        self._server = HttpServer(self._handle, _text, 0, log, MAX_CONNECTIONS)
+        self._server.bind(address)
+
+    def start(self, messages: Counters) -> None:
+        self._messages = messages
+        self._starting = asyncio.create_task(self._server.start())
+
+    def stop(self) -> None:
+        if self._starting is not None:
+            self._starting.cancel()
+        self.close()
+
+    def close(self) -> None:
+        self._server.close()
+
+    async def _handle(self, request: Request) -> Response:
+        path = request.target.partition("?")[0]
+        if path not in PATHS:
+            return _text(404, f"This port serves {', '.join(PATHS)}.")
+        if request.method not in ("GET", "HEAD"):
+            return _text(405, "This port serves GET and HEAD.")._replace(headers=(("Allow", "GET, HEAD"),))
+        if path == "/health/live":
+            return _text(200, "live")
+        if path == "/health/ready":
+            why = why_not_ready(self._node)
+            return _text(503, f"not ready: {why}") if why else _text(200, "ready")
+        if path == "/metrics/cluster":
+            return await asyncio.wrap_future(self._of_cluster())
+        async with self._one_scrape:
+            return Response(200, (await self.metrics.collect(self._messages)).encode(), CONTENT_TYPE)
+
+    def _of_cluster(self) -> Future[Response]:
+        if self._cluster is None or (self._cluster.done() and monotonic() - self._cluster_at > CLUSTER_KEPT_S):
+            self._cluster = Future()
+            self._cluster.set_running_or_notify_cancel()  # a client that leaves must not cancel it for the others
+            threading.Thread(target=self._collect, args=(self._cluster,), name="metrics", daemon=True).start()
+        return self._cluster
+
+    def _collect(self, result: Future[Response]) -> None:
+        try:
+            from .cluster_metrics import ClusterMetrics  # most nodes are never asked
+
+            with ClusterMetrics(own_access(self._formatted)) as client:
+                response = Response(200, client.collect().encode(), CONTENT_TYPE)
+        except BarnabasError as error:
+            response = _text(503, f"The cluster cannot be described: {error}.")
+        except Exception as error:  # noqa: BLE001  # the server logs it, and answers with 500
+            result.set_exception(error)
+            return
+        self._cluster_at = monotonic()
+        result.set_result(response)
+
+
+def _text(status: int, sentence: str) -> Response:
+    return Response(status, f"{sentence}\n".encode(), "text/plain; charset=utf-8")
