@@ -4,10 +4,17 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.actors.errors import ErrorCode
+from barnabas.actors.messages.transactions import EndTransaction
 from barnabas.simulation.historic_bugs.bugs import hunt, named
 from barnabas.simulation.run import Options, Simulation, replay, simulate
+from barnabas.simulation.scenarios.replication import ScenarioStage
 from barnabas.simulation.schedule import Schedule
 from barnabas.simulation.swarm import Shape
+from barnabas.simulation.transaction_history import INPUT
+from barnabas.simulation.workloads.transaction_applications import Plan
+from barnabas.simulation.workloads.transactions import StartTwin, Transact
+from barnabas.simulation.world import NullObserver
 
 SMALL = Shape(controllers=1, brokers=1, partitions=1, replication=1, min_insync=1, producers=1, unsafe_producers=0)
 BUSY = {"every_us": 150_000, "writers": 2, "timeout_ms": 700, "trouble": 0.1, "detours": 0.4, "last_epoch": 3}
@@ -44,6 +51,32 @@ def test_a_schedule_with_transactions_is_replayed_from_its_file(tmp_path) -> Non
     path.write_bytes(report.schedule.dump())
     assert report.premises["T1"] > 0
     assert replay(Schedule.read(path), Options(settle=False)).trace == report.trace
+
+
+def test_a_commit_whose_repetition_is_fenced_is_not_reported_as_aborted() -> None:
+    """The answer to the commit is lost, and a new producer takes the id. The old one cannot recover in time."""
+    figures = {"transactions": BUSY | {"clients": "native", "every_us": 10**12, "trouble": 0.0}}
+    stage = ScenarioStage(1, Options(shape=SMALL, faults=False, workloads=("transactions",), figures=figures))
+    workload, world = stage.workloads["transactions"], stage.world
+    stage.open()
+    stage.until(lambda: workload.ready and not workload.newest["w1"].busy)
+    old = workload.newest["w1"]
+
+    class Cuts(NullObserver):
+        def delivered(self, world, target, envelope) -> None:
+            if isinstance(envelope.body, EndTransaction) and workload.newest["w1"] is old:
+                stage.network.cut([("b1", "w1a")], world.now + 500_000)
+                world.at(1_000, lambda: world.reset_connections("w1a", "b1"))
+                world.at(100_000, lambda: stage.perform(StartTwin("w1b")))
+            if target == "w1a" and getattr(envelope.body, "error", None) is ErrorCode.PRODUCER_FENCED:
+                stage.network.cut([("w1a", "b1")], world.now + 20_000_000)
+
+    world.observers.append(Cuts())
+    stage.perform(Transact("w1a", Plan([(INPUT, 0, [1])])))
+    stage.until(lambda: old.busy)
+    stage.until(lambda: not old.busy)
+    [transaction] = [each for each in workload.checker.transactions.values() if each.name.startswith("w1a")]
+    assert (transaction.fate, transaction.told) == (True, None)
 
 
 @pytest.mark.long
