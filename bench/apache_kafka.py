@@ -72,6 +72,8 @@ class ApacheKafka:
         self._seconds: dict[int, str] = {}
         self._controllers: dict[int, str] = {}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._server: list[str] = []  # the command of a node, without its file
+        self._root = Path()
         self._cleanup = ExitStack()
 
     @property
@@ -102,25 +104,39 @@ class ApacheKafka:
                 (root / f"{node}.properties").write_text(self._configuration(node))
                 arguments = ["kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", f"{node}.properties"]
                 _run([*java, "-XX:TieredStopAtLevel=1", *arguments], root)
-            server = [*java, f"-Xms{self._heap}", f"-Xmx{self._heap}", *JVM_OPTIONS, "kafka.Kafka"]
+            self._server = [*java, f"-Xms{self._heap}", f"-Xmx{self._heap}", *JVM_OPTIONS, "kafka.Kafka"]
+            self._root = root
             for node in self._ids:
-                with (root / f"{node}.log").open("wb") as log:
-                    process = subprocess.Popen(
-                        [*server, f"{node}.properties"],
-                        cwd=root,
-                        stdin=subprocess.DEVNULL,
-                        stdout=log,
-                        stderr=log,
-                        start_new_session=self._sessions,
-                    )
-                self._processes[node] = cleanup.enter_context(process)
-                cleanup.callback(process.kill)
+                self._start(node, cleanup)
             self._wait_until_serving(root)
             self._cleanup = cleanup.pop_all()
         return self
 
     def __exit__(self, *exception: object) -> None:
         self._cleanup.close()
+
+    def kill(self, node: int) -> None:
+        """End a node with SIGKILL."""
+        self._processes[node].kill()
+        self._processes[node].wait()
+
+    def restart(self, node: int) -> None:
+        """Start a node that was killed, and wait until every broker serves. Raises KafkaUnavailable."""
+        self._start(node, self._cleanup)
+        self._wait_until_serving(self._root)
+
+    def _start(self, node: int, cleanup: ExitStack) -> None:
+        with (self._root / f"{node}.log").open("ab") as log:
+            process = subprocess.Popen(
+                [*self._server, f"{node}.properties"],
+                cwd=self._root,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=self._sessions,
+            )
+        self._processes[node] = cleanup.enter_context(process)
+        cleanup.callback(process.kill)
 
     def _configuration(self, node: int) -> str:
         replicas = min(len(self._ids), 3)
@@ -165,14 +181,20 @@ def why_unavailable(version: str = VERSION) -> str | None:
     return None
 
 
-def class_path(version: str = VERSION) -> str:
-    """Return the class path of Kafka's broker, client and tools, which are downloaded once. Raises KafkaUnavailable."""
+def class_path(version: str = VERSION, *, streams: bool = False) -> str:
+    """Return the class path of Kafka's broker, client and tools, or that of Kafka Streams. They are downloaded once.
+    Raises KafkaUnavailable.
+    """
     if reason := why_unavailable(version):
         raise KafkaUnavailable(reason)
-    cache = _cache(version)
+    cache = _cache(version) / "streams" if streams else _cache(version)
     if not (cache / "ready").exists():
+        if shutil.which("mvn") is None:
+            raise KafkaUnavailable(
+                f"Maven must download Kafka Streams {version} once, and there is no `mvn` on the PATH"
+            )
         cache.mkdir(parents=True, exist_ok=True)
-        (cache / "pom.xml").write_text(_pom(version))
+        (cache / "pom.xml").write_text(_pom(version, ["kafka-streams"] if streams else ["kafka_2.13", "kafka-tools"]))
         _run(["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"], cache)
         (cache / "ready").touch()
     return str(cache / "lib" / "*")
@@ -182,11 +204,10 @@ def _cache(version: str) -> Path:
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / f"apache-kafka-{version}"
 
 
-def _pom(version: str) -> str:
+def _pom(version: str, names: list[str]) -> str:
     coordinates = "<groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version>".format
     artifacts = (
-        coordinates("org.apache.kafka", "kafka_2.13", version),
-        coordinates("org.apache.kafka", "kafka-tools", version),
+        *(coordinates("org.apache.kafka", name, version) for name in names),
         coordinates("org.slf4j", "slf4j-simple", "1.7.36"),
     )
     dependencies = "".join(f"<dependency>{artifact}</dependency>" for artifact in artifacts)

@@ -3,6 +3,7 @@
 # ruff: noqa: C408  # the fields of requests read best as keywords
 
 from collections.abc import Callable
+from functools import cache
 
 from group_cases import classic_member, commit_of, consumer_member
 from scene import EMPTY, TIMEOUT_MS, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
@@ -156,6 +157,7 @@ def transactional_produce(scene: Scene) -> Cases:
     yield "transaction: plain producer", Producer(scene).writing(topic, producer_id=scene.new_producer())
 
 
+@cache
 def topic_with_transactions(scene: Scene) -> str:
     """Return a topic with an aborted, a committed and an open transaction."""
     topic = scene.new_topic()
