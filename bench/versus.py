@@ -12,7 +12,7 @@ import argparse
 import statistics
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from typing import NamedTuple, TypeVar
@@ -37,7 +37,7 @@ Rounds = dict[str, dict[str, list[float]]]  # by figure and by column
 
 
 class VersusReport(msgspec.Struct, frozen=True):
-    """The output of `bench versus --json`."""
+    """The output of `bench versus --json` and `bench transaction --json`."""
 
     machine: Machine
     seconds: float  # of each measurement
@@ -52,39 +52,57 @@ class _System(NamedTuple):
     columns: dict[str, Program]  # the first one does not wait for flushes
 
 
+class Comparison:
+    """The running clusters and their figures. Barnabas runs alone where Apache Kafka cannot run.
+
+    `load` is repeated on Apache Kafka for `warm_up_s`.
+    """
+
+    def __init__(self, running: ExitStack, warm_up_s: float, load: Callable[[Program], object]) -> None:
+        self._machine = machine()
+        self._figures: Rounds = {}
+        self._skipped: str | None = None
+        self.systems = [_barnabas(running)]
+        try:
+            self.systems.append(_kafka(running, warm_up_s, load))
+        except KafkaUnavailable as reason:
+            self._skipped = str(reason)
+
+    def turns(self, rounds: int) -> Iterator[dict[str, Program]]:
+        """Yield each pair of rivals of each round, by column and in the order of their turns."""
+        for number in range(rounds):
+            for pair in zip(*(system.columns.items() for system in self.systems), strict=True):
+                yield dict(_in_turn(pair, number))
+
+    def note(self, column: str, values: dict[str, float]) -> None:
+        for figure, value in values.items():
+            self._figures.setdefault(figure, {}).setdefault(column, []).append(round(value, 2))
+
+    def report(self, seconds: float) -> VersusReport:
+        medians = {
+            figure: {column: round(statistics.median(values), 2) for column, values in columns.items()}
+            for figure, columns in self._figures.items()
+        }
+        return VersusReport(self._machine, seconds, self._skipped, self._figures, medians, ratios(self._figures))
+
+
 def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
     """Measure both systems, or Barnabas alone where Apache Kafka cannot run."""
-    found, skipped = machine(), None
-    figures: Rounds = {}
-
-    def note(column: str, values: dict[str, float]) -> None:
-        for figure, value in values.items():
-            figures.setdefault(figure, {}).setdefault(column, []).append(round(value, 2))
-
     with ExitStack() as running:
-        systems = [_barnabas(running)]
-        try:
-            systems.append(_kafka(running, seconds, warm_up_s))
-        except KafkaUnavailable as reason:
-            skipped = str(reason)
-        for number in range(rounds):
-            for pair in zip(*(system.columns.items() for system in systems), strict=True):
-                programs = dict(_in_turn(pair, number))
-                for measurement in _MEASUREMENTS:
-                    for column, program in programs.items():
-                        time.sleep(min(SETTLE_S, seconds))
-                        note(column, measurement(program, seconds))
-                for column, rate in consume_in_turn(programs, seconds).items():
-                    note(column, {"consume 100 B, records/s": rate})
-        for system in systems:
+        comparison = Comparison(running, warm_up_s, partial(_warm_up, seconds))
+        note = comparison.note
+        for programs in comparison.turns(rounds):
+            for measurement in _MEASUREMENTS:
+                for column, program in programs.items():
+                    time.sleep(min(SETTLE_S, seconds))
+                    note(column, measurement(program, seconds))
+            for column, rate in consume_in_turn(programs, seconds).items():
+                note(column, {"consume 100 B, records/s": rate})
+        for system in comparison.systems:
             column, program = next(iter(system.columns.items()))
             note(column, {"time to ready, s": system.ready_s, "memory, MB": program.memory() / 1e6})
             note(column, {"kill -9 to the next acknowledgement, s": program.failover()})
-    medians = {
-        figure: {column: round(statistics.median(values), 2) for column, values in columns.items()}
-        for figure, columns in figures.items()
-    }
-    return VersusReport(found, seconds, skipped, figures, medians, ratios(figures))
+    return comparison.report(seconds)
 
 
 def ratios(rounds: Rounds) -> Rounds:
@@ -125,18 +143,22 @@ def _barnabas(running: ExitStack) -> _System:
     return _System(ready_s, columns)
 
 
-def _kafka(running: ExitStack, seconds: float, warm_up_s: float) -> _System:
+def _kafka(running: ExitStack, warm_up_s: float, load: Callable[[Program], object]) -> _System:
     class_path()  # the download does not belong to the start
     began = time.monotonic()
     kafka = running.enter_context(ApacheKafka(3, KAFKA_PROPERTIES, heap=KAFKA_HEAP, sessions=True))
     ready = time.monotonic()
     default = Program(kafka.bootstrap, kafka.pids, {})
     while time.monotonic() < ready + warm_up_s:
-        for measurement in _MEASUREMENTS:
-            measurement(default, seconds)
-        consume_in_turn({"Kafka": default}, seconds)
+        load(default)
     flushing = Program(kafka.bootstrap, kafka.pids, {"flush.messages": "1"})
     return _System(ready - began, {"Kafka": default, "Kafka flush": flushing})
+
+
+def _warm_up(seconds: float, program: Program) -> None:
+    for measurement in _MEASUREMENTS:
+        measurement(program, seconds)
+    consume_in_turn({"Kafka": program}, seconds)
 
 
 def _small_records(program: Program, seconds: float) -> dict[str, float]:
@@ -166,12 +188,17 @@ def _spread(values: list[float]) -> str:
 
 def run(arguments: argparse.Namespace) -> int:
     """Run `barnabas bench versus`. Returns the exit code."""
-    report = measure(arguments.rounds, arguments.seconds, arguments.warm_up)
+    show(measure(arguments.rounds, arguments.seconds, arguments.warm_up), as_json=arguments.json)
+    return 0
+
+
+def show(report: VersusReport, *, as_json: bool) -> None:
+    """Print the medians, and the ratios to Apache Kafka."""
     if report.kafka_skipped is not None:
         print(f"Apache Kafka is skipped: {report.kafka_skipped}", file=sys.stderr)
-    if arguments.json:
+    if as_json:
         print_json(report)
-        return 0
+        return
     columns = list(next(iter(report.medians.values())))
     width = max(map(len, report.medians))
     print(" " * width, *(f"{column:>15}" for column in columns))
@@ -183,4 +210,3 @@ def run(arguments: argparse.Namespace) -> int:
         for figure, by_column in report.ratios.items():
             print(figure.ljust(width), *(f"  {column} {_spread(values)}" for column, values in by_column.items()))
     print(report.machine.sentence())
-    return 0

@@ -1,4 +1,4 @@
-"""The confluent-kafka program that `bench versus` runs, the same for Barnabas and for Apache Kafka.
+"""The confluent-kafka program of `bench versus` and `bench transaction`, the same for Barnabas and for Apache Kafka.
 
 The producer is idempotent and has `linger.ms=5`, the consumer has `fetch.queue.backoff.ms=10`. All other options have
 their defaults. Each measurement has a new topic with six partitions and three replicas, which is deleted afterwards.
@@ -79,6 +79,38 @@ class Program:
             self._flush(producer)
         return Quantiles(times)
 
+    def small_transactions(self, seconds: float) -> tuple[Quantiles, Quantiles]:
+        """Run one transaction after the other, each with one record for each of three partitions.
+
+        Return the times of the commits, which begin when the records are acknowledged, and those of the whole
+        transactions. The latter include the wait for the markers of the transaction before.
+        """
+        commits: list[float] = []
+        transactions: list[float] = []
+        with self._topic() as topic:
+            producer, end = self._producer(topic, transactional=True), time.monotonic() + seconds
+            while (began := time.monotonic()) < end or not commits:
+                producer.begin_transaction()
+                for partition in range(3):
+                    producer.produce(topic, bytes(100), partition=partition)
+                self._flush(producer)
+                written = time.monotonic()
+                producer.commit_transaction(TIMEOUT_S)
+                commits.append(time.monotonic() - written)
+                transactions.append(time.monotonic() - began)
+        return Quantiles(commits), Quantiles(transactions)
+
+    def long_transactions(self, value_bytes: int, transaction_s: float, seconds: float) -> Moved:
+        """Write as fast as possible, and commit after each `transaction_s` of sending."""
+        with self._topic() as topic:
+            producer = self._producer(topic, only_errors=True, transactional=True)
+            meter, end, sent = Meter(self._brokers), time.monotonic() + seconds, 0
+            while time.monotonic() < end or not sent:
+                producer.begin_transaction()
+                sent += send_for(producer, topic, bytes(value_bytes), transaction_s)
+                producer.commit_transaction(TIMEOUT_S)
+            return meter.moved(sent)
+
     def memory(self) -> int:
         """Return the bytes of physical memory that all brokers use."""
         return sum(broker.memory_info().rss for broker in self._brokers)
@@ -102,7 +134,7 @@ class Program:
         admin = AdminClient({"bootstrap.servers": self._bootstrap, "log_level": 0})
         admin.delete_topics([topic])[topic].result(TIMEOUT_S)
 
-    def _producer(self, topic: str, *, only_errors: bool = False) -> Producer:
+    def _producer(self, topic: str, *, only_errors: bool = False, transactional: bool = False) -> Producer:
         """Return a producer that already has its id and its connections."""
         producer = Producer(
             {
@@ -112,11 +144,17 @@ class Program:
                 "delivery.report.only.error": only_errors,
                 "on_delivery": self._delivered,
                 "log_level": 0,
+                **({"transactional.id": topic} if transactional else {}),
             }
         )
+        if transactional:
+            producer.init_transactions(TIMEOUT_S)
+            producer.begin_transaction()
         for partition in range(PARTITIONS):
             producer.produce(topic, b"first", partition=partition)
         self._flush(producer)
+        if transactional:
+            producer.commit_transaction(TIMEOUT_S)
         return producer
 
     def _delivered(self, error: object, message: object) -> None:

@@ -136,12 +136,22 @@ def register(commands: Commands) -> None:
             barnabas bench versus --rounds 1 --warm-up 10     a first impression
         """,
     )
-    versus.add_argument("--rounds", type=positive, default=5, metavar="N", help="default: 5")
-    versus.add_argument("--seconds", type=seconds, default=5.0, metavar="S", help="of each measurement (default: 5)")
-    versus.add_argument(
-        "--warm-up", type=seconds, default=60.0, metavar="S", help="seconds of load for the JVMs (default: 60)"
+    transaction = verbs.add_parser(
+        "transaction",
+        help="compare the latency and the throughput of transactions with those of Apache Kafka",
+        examples="""
+            barnabas bench transaction --json
+            barnabas bench transaction --rounds 1 --warm-up 10     a first impression
+        """,
     )
+    for verb in (versus, transaction):
+        verb.add_argument("--rounds", type=positive, default=5, metavar="N", help="default: 5")
+        verb.add_argument("--seconds", type=seconds, default=5.0, metavar="S", help="of each measurement (default: 5)")
+        verb.add_argument(
+            "--warm-up", type=seconds, default=60.0, metavar="S", help="seconds of load for the JVMs (default: 60)"
+        )
     versus.set_defaults(run=run_versus)
+    transaction.set_defaults(run=run_transaction)
 
     secure = verbs.add_parser(
         "secure",
@@ -250,8 +260,8 @@ def register(commands: Commands) -> None:
 
     for verb in (failover, start, idle, produce, consume, latency, speed, kafka, versus, group, scale, growth, moves):
         add_json(verb)
-    add_json(registry)
-    add_json(secure)
+    for verb in (registry, secure, transaction):
+        add_json(verb)
 
 
 def run_failover(arguments: argparse.Namespace) -> int:
@@ -291,6 +301,15 @@ def run_versus(arguments: argparse.Namespace) -> int:
     from .common.ending_signals import interrupt_on_ending_signals
 
     interrupt_on_ending_signals()  # otherwise Kafka's nodes would outlive this process
+    return run(arguments)
+
+
+def run_transaction(arguments: argparse.Namespace) -> int:
+    need_confluent_kafka()
+    from ..bench.transactions import run
+    from .common.ending_signals import interrupt_on_ending_signals
+
+    interrupt_on_ending_signals()
     return run(arguments)
 
 

@@ -22,6 +22,16 @@ def test_without_java_barnabas_is_measured_alone(tmp_path, monkeypatch, capsys):
     assert all(value > 0 for columns in medians.values() for value in columns.values())
 
 
+@pytest.mark.long
+def test_so_are_its_transactions(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert main.main(["bench", "transaction", "--rounds", "1", "--seconds", "0.05", "--json"]) == 0
+    medians = json.loads(capsys.readouterr().out)["medians"]
+    for column in ("Barnabas os", "Barnabas fsync"):
+        commit, whole = (medians[f"{what} small transaction, p50, ms"][column] for what in ("commit of a", "whole"))
+        assert 0 < commit < whole and medians["in transactions of 100 ms, records/s"][column] > 0
+
+
 def test_a_ratio_compares_the_same_round_and_the_same_durability():
     columns = {"Barnabas os": [2, 9], "Kafka": [1, 10], "Barnabas fsync": [3, 3], "Kafka flush": [6, 1]}
     assert versus.ratios({"both": columns, "alone": {"Barnabas os": [1]}}) == {

@@ -33,6 +33,7 @@ NOT_PLAYED = {
     "barnabas bench scale",
     "barnabas bench secure",
     "barnabas bench speed",
+    "barnabas bench transaction",
     "barnabas bench versus",
     "barnabas chaos clock",
     "barnabas chaos continue",
