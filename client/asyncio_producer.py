@@ -10,18 +10,16 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from ..actors.clients.record_columns import RecordColumns
 from .arguments import MAX_INT32, Time, as_whole
+from .asyncio_transaction import AsyncTransaction
 from .delivery import FailedRecord, OnError, RecordMetadata, SendFuture
 from .errors import BufferFull, OperationTimeout
 from .internals.asyncio_bridge import Bridge, OnLoop
 from .internals.producer_core import Headers, ProducerCore, each_pair, key_and_value
 from .internals.signatures import checked
-
-if TYPE_CHECKING:
-    from .asyncio_transaction import AsyncTransaction
 
 RUN = 256  # records that one task may send before other tasks get a turn
 
@@ -117,8 +115,6 @@ class AsyncProducer(ProducerCore, OnLoop):
         """Return a transaction for `async with`. Its start and its end each wait up to `timeout` seconds. Raises
         ValueError if the producer has no transactional id.
         """
-        from .asyncio_transaction import AsyncTransaction  # a producer without transactions starts sooner
-
         return AsyncTransaction(self, timeout)
 
     async def flush(self, timeout: float | None = None) -> None:

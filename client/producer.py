@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from ..transport.clock import monotonic
 from .arguments import MAX_INT32, Time, as_whole
@@ -15,9 +15,7 @@ from .delivery import SendFuture as SendFuture
 from .errors import BufferFull, OperationTimeout
 from .internals.producer_core import FEW, Headers, ProducerCore, each_pair
 from .internals.signatures import checked
-
-if TYPE_CHECKING:
-    from .transaction import Transaction
+from .transaction import Transaction
 
 
 @checked(without=("send", "send_many"))
@@ -82,8 +80,6 @@ class Producer(ProducerCore):
         """Return a transaction for `with`. Its start and its end each wait up to `timeout` seconds. Raises ValueError
         if the producer has no transactional id.
         """
-        from .transaction import Transaction  # a producer without transactions starts sooner
-
         return Transaction(self, timeout)
 
     def flush(self, timeout: float | None = None) -> None:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from enum import IntEnum
-from typing import NamedTuple, assert_never
+from typing import ClassVar, NamedTuple, assert_never
 
 import msgspec
 
@@ -53,7 +53,9 @@ class ClassicKey(msgspec.Struct, frozen=True, array_like=True, tag="classic"):
 
 
 class TransactionalKey(msgspec.Struct, frozen=True, array_like=True, tag="in-txn"):
-    """The key of an offset in a producer's open transaction. It needs cluster level 2."""
+    """The key of an offset in a producer's open transaction."""
+
+    since_level: ClassVar[int] = 2
 
     group: str
     producer_id: int
@@ -62,7 +64,9 @@ class TransactionalKey(msgspec.Struct, frozen=True, array_like=True, tag="in-txn
 
 
 class EndedKey(msgspec.Struct, frozen=True, array_like=True, tag="ended"):
-    """The key of a producer's last transaction that has ended in a group. It needs cluster level 2."""
+    """The key of a producer's last transaction that has ended in a group."""
+
+    since_level: ClassVar[int] = 2
 
     group: str
     producer_id: int

@@ -36,7 +36,7 @@ class Transactions:
         """Return the participants of the open transaction of an id; there are none if it has ended."""
         return self._participants.get(name) or Participants(-1)
 
-    def open(self) -> list[Transaction]:
+    def unfinished(self) -> list[Transaction]:
         """Return the transactions that have participants and are not complete."""
         return [self.by_id[name] for name in self._participants if name in self.by_id]
 

@@ -19,7 +19,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from .scenario import PIPELINE_GROUP, PIPELINE_TOPIC, TOPIC
 
-MOST_RECORDS = 200
+MOST_RECORDS = 200  # in one transaction, so that a backlog makes many short ones
 TIMEOUT_S = 10.0
 
 

@@ -25,6 +25,7 @@ from ..runtime import Runtime, endpoints
 from .core import ClientCore, Reply
 from .fork_guard import ForkGuard
 from .send_buffer import NO_ROOM, WAKE, SendBuffer
+from .transaction_core import TransactionResults, no_transaction
 
 Headers = Sequence[tuple[str, bytes | None]] | Mapping[str, bytes | None]
 
@@ -118,7 +119,6 @@ class ProducerCore(ClientCore):
         if transactional_id:
             # imported here, so that a producer without transactions starts sooner
             from ...actors.clients.transactional_producer import TransactionalProducerActor
-            from .transaction_core import TransactionResults, no_transaction
 
             send_buffer.refuse(no_transaction)
             make = partial(TransactionalProducerActor, places, outcomes, TransactionResults(), settings)

@@ -23,10 +23,10 @@ from ..errors import (
     error_of,
 )
 from .core import Reply, Steps
-from .rebalance_handling import ReadPositions, RebalanceHandling
 
 if TYPE_CHECKING:
     from .producer_core import ProducerCore
+    from .rebalance_handling import ReadPositions, RebalanceHandling
 
 
 class TransactionResults:
@@ -77,6 +77,8 @@ class TransactionCore:
             raise no_transaction()
 
     def _note_offsets(self, consumer: RebalanceHandling) -> None:
+        from .rebalance_handling import RebalanceHandling  # a program without a consumer starts sooner
+
         self._need_open()
         if not isinstance(consumer, RebalanceHandling):
             raise TypeError(f"consumer is a Consumer or an AsyncConsumer, not {type(consumer).__name__}")

@@ -54,7 +54,7 @@ class BrokerMetrics:
                 page.add(OfBroker.GROUPS, sum(len(shard.groups) for shard in actor.shards.values()))
             elif isinstance(actor, TransactionCoordinator):
                 loaded = [shard.transactions for shard in actor.shards.values() if shard.log.loaded]
-                starts = [each.started_ms for transactions in loaded for each in transactions.open()]
+                starts = [each.started_ms for transactions in loaded for each in transactions.unfinished()]
                 page.add(OfBroker.TRANSACTIONS, len(starts))
                 page.add(
                     OfBroker.TRANSACTION_AGE, max(0, self._node.wall - min(starts, default=self._node.wall)) / 1000

@@ -128,3 +128,9 @@ def test_twenty_clients_work_with_256_descriptors_and_too_many_get_an_error(clus
     out, err = program.communicate(timeout=240)
     assert (program.returncode, err) == (0, "")
     assert [int(count) in expected for count in out.split()] == [True, True]
+
+
+def test_a_runtime_can_be_made_with_one_argument_as_in_0_2_0():
+    from barnabas.client.runtime import new_runtime
+
+    assert callable(new_runtime(print).start)

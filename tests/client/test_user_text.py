@@ -74,7 +74,7 @@ OWN_FILES = (
     *("testing/container", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),
-    "simulation/scenarios/",
+    *("simulation/scenarios/", "cli/chaos/pipeline"),
     "transport/changing_files",  # certificates, which OpenSSL reads
 )
 
