@@ -20,7 +20,9 @@ if TYPE_CHECKING:
 class AsyncTransaction(TransactionCore):
     """The same as `Transaction`, for `async with`. `AsyncProducer.transaction` creates one."""
 
-    _core: AsyncProducer
+    def __init__(self, producer: AsyncProducer, timeout: float) -> None:
+        super().__init__(producer, timeout)
+        self._core: AsyncProducer = producer
 
     async def __aenter__(self) -> Self:
         await self._core._bridge.steps(self._begin())

@@ -25,7 +25,9 @@ class Transaction(TransactionCore):
     a newer producer has the transactional id.
     """
 
-    _core: Producer
+    def __init__(self, producer: Producer, timeout: float) -> None:
+        super().__init__(producer, timeout)
+        self._core: Producer = producer
 
     def __enter__(self) -> Self:
         wait_for_steps(self._begin())
