@@ -327,4 +327,4 @@ class AskAllCoordinators(ClientCommand, frozen=True):
     states: list[str]
     kinds: list[str]
     timeout_ms: int = 30_000
-    transactions: bool = False  # list all transactional ids instead
+    transactions: bool = False  # list the transactional ids instead

@@ -94,6 +94,16 @@ class _PendingRequest:
         self.awaited_node: Address | None = None  # the node that was asked and has not answered
         self.outcome_unknown = False  # a request was sent and never answered: it may have been done
 
+    def refusal(self, error: ErrorCode, reason: str) -> Failure:
+        """Return the failure after a final refusal of the last attempt."""
+        request, sentence = self.command.request, reason or f"{self.subject}: {error.name}"
+        # An earlier attempt may have ended the transaction before its producer lost its epoch, its id or its rights.
+        if isinstance(request, EndTransaction) and error is not ErrorCode.INVALID_TXN_STATE and self.attempt > 1:
+            return Failure(Why.UNKNOWN_OUTCOME, sentence, error)
+        if isinstance(request, AbortTransaction) and self.outcome_unknown:
+            return Failure(Why.UNKNOWN_OUTCOME, f"{sentence} An unanswered attempt may have aborted it.", error)
+        return Failure(Why.REFUSED, sentence, error)
+
 
 class _PendingListing:
     """A request to all brokers for their groups, or for their transactional ids."""
@@ -202,17 +212,14 @@ class CoordinatorRequests:
             self._remove_pending(reply.id, ctx)
             self._callbacks.answered(pending.command.token, reply)
         else:
-            sentence = reply.reason or f"{pending.subject}: {reply.error.name}"
-            # An earlier attempt may have ended the transaction before its producer was fenced or its id expired.
-            ended = isinstance(pending.command.request, EndTransaction) and error is not ErrorCode.INVALID_TXN_STATE
-            why = Why.UNKNOWN_OUTCOME if ended and pending.attempt > 1 else Why.REFUSED
-            if isinstance(pending.command.request, AbortTransaction) and pending.outcome_unknown:
-                why, sentence = Why.UNKNOWN_OUTCOME, f"{sentence} An unanswered attempt may have aborted it."
-            self._fail(reply.id, Failure(why, sentence, reply.error), ctx)
+            self._fail(reply.id, pending.refusal(reply.error, reply.reason), ctx)
 
     def on_denied(self, denial: Denied, ctx: Context) -> None:
-        """A node refuses a request, because the user of this client was deleted."""
-        if denial.id in self._pending:
+        """A node refuses a request, because the user of this client lacks the right or was deleted."""
+        pending = self._pending.get(denial.id)
+        if isinstance(pending, _PendingRequest):
+            self._fail(denial.id, pending.refusal(denial.error, denial.reason), ctx)
+        elif pending is not None:
             self._fail(denial.id, Failure(Why.REFUSED, denial.reason, denial.error), ctx)
 
     def on_listed(self, sender: Address, reply: GroupsListed | TransactionsListed, ctx: Context) -> None:
@@ -270,7 +277,9 @@ class CoordinatorRequests:
         assert topic is not None, "the name belongs to an internal topic"
         brokers, command = self._leadership.brokers, gathering.command
         request = (
-            ListTransactions(number) if command.transactions else ListGroups(number, command.states, command.kinds)
+            ListTransactions(number, command.states)
+            if command.transactions
+            else ListGroups(number, command.states, command.kinds)
         )
         for broker in sorted(brokers):
             if brokers[broker] not in gathering.listings:

@@ -31,6 +31,8 @@ from .producer_callbacks import ProducerCallbacks, ProducerSettings
 UNASKED_INIT_MS = 60_000
 """The timeout of a recovery for which no command waits. Readers may wait for the transaction that it aborts."""
 
+_ENDED = "it was open for too long, or an administrator ended it"
+
 
 class CommandDue(Timer, frozen=True):
     """The timeout of the first command is over."""
@@ -199,7 +201,9 @@ class TransactionalProducerActor(ProducerActor):
     def _end(self, command: FinishTransaction, left_ms: int, ctx: Context) -> None:
         failure, used = self._records.first_failure, self._used
         if command.commit and failure is not None:
-            self._aborted = Failure(Why.ABORTED, f"the transaction is aborted: {failure.sentence}", failure.error)
+            # If a newer producer has raised the epoch, the recovery finds that out.
+            cause = _ENDED if failure.error is ErrorCode.INVALID_PRODUCER_EPOCH else failure.sentence
+            self._aborted = Failure(Why.ABORTED, f"the transaction is aborted: {cause}", failure.error)
         self._end_records()
         if used:
             assert self._identity is not None, "a transaction begins with a producer id"
@@ -288,8 +292,7 @@ class TransactionalProducerActor(ProducerActor):
             elif self._commands and (answer.why is Why.REFUSED or ctx.now >= self._commands[0][1]):
                 self._finish(self._aborted or answer)
         elif answer.why is Why.REFUSED:
-            cause = "it was open for too long, or an administrator ended it"
-            sentence = cause if answer.error is ErrorCode.INVALID_TXN_STATE else answer.sentence
+            sentence = _ENDED if answer.error is ErrorCode.INVALID_TXN_STATE else answer.sentence
             self._aborted = self._aborted or Failure(
                 Why.ABORTED, f"the transaction is aborted: {sentence}", answer.error
             )

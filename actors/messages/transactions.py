@@ -143,12 +143,13 @@ class DescribeTransaction(TransactionRequest, frozen=True):
 
 
 class ListTransactions(Message, frozen=True):
-    """Asks a broker's coordinator for all of its transactional ids, without their partitions and groups."""
+    """Asks a broker's coordinator for its transactional ids, without their partitions and groups."""
 
     sent_by = Sender.CLIENT
     since_level = 2
 
     id: int
+    states: list[str] = []  # values of `TransactionState`; none: all ids
 
 
 class TransactionDescription(Part, frozen=True):

@@ -27,6 +27,7 @@ from ..messages.transactions import (
     TransactionAnswer,
     TransactionRequest,
     TransactionsListed,
+    TransactionState,
 )
 from ..metadata.internal_topics import TRANSACTIONS, partition_of
 from ..time_keeper import TimeChange
@@ -119,8 +120,13 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
     ) -> TransactionShard | None:
         if isinstance(request, ListTransactions):
             self._need_ready(self.shards.values(), ctx)
-            states = [shard.transactions for shard in self.shards.values()]
-            found = [state.describe(name, whole=False) for state in states for name in state.by_id]
+            wanted = [state for state in TransactionState if not request.states or state.value in request.states]
+            found = [
+                shard.transactions.describe(name, whole=False)
+                for shard in self.shards.values()
+                for name, one in shard.transactions.by_id.items()
+                if one.state in wanted
+            ]
             ctx.send(sender, TransactionsListed(request.id, ErrorCode.NONE, found))
             return None
         shard, name = self._shard_for(request, ctx), request.transactional_id

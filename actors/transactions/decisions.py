@@ -27,6 +27,7 @@ from ..messages.transactions import (
 )
 from ..messages.transactions import TransactionState as State
 from ..metadata.image import MetadataImage
+from ..metadata.internal_topics import INTERNAL_TOPICS
 from .records import NOBODY, PROOF, STATE, Addition, Entry, Participant, Producer, Transaction
 from .state import DECIDED, Transactions
 
@@ -162,6 +163,9 @@ class Decider:
         if any(not isinstance(each, str) and each not in image.partitions for each in new):
             reason = "The coordinator does not know a partition of the request: it is deleted, or very new."
             return Decision(answer=TransactionAnswer(request.id, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, reason))
+        if any(not isinstance(each, str) and image.topics[each.topic].name in INTERNAL_TOPICS for each in new):
+            reason = "A transaction cannot include an internal topic: only coordinators may write to it."
+            return Decision(answer=TransactionAnswer(request.id, ErrorCode.INVALID_TOPIC_EXCEPTION, reason))
         if len(present.members) + len(new) > MAX_PARTICIPANTS:
             reason = f"A transaction has at most {MAX_PARTICIPANTS} partitions and groups."
             return Decision(answer=TransactionAnswer(request.id, ErrorCode.POLICY_VIOLATION, reason))

@@ -57,14 +57,14 @@ class TransactionAdmin(AdminCore):
             if state.lower() not in STATES:
                 known = ", ".join(state.value for state in TransactionState)
                 raise WrongValue(f"the state of a transaction is one of {known}, not {state!r}")
-        wanted = {STATES[state.lower()] for state in states} or set(TransactionState)
+        wanted = [STATES[state.lower()].value for state in states]
         if not (yield from self._has_transactions(timeout)):
             return []
         ms = int(timeout * 1000)
         found = yield from self._ask(
-            lambda reply: AskAllCoordinators(reply, [], [], ms, transactions=True), timeout, _descriptions
+            lambda reply: AskAllCoordinators(reply, wanted, [], ms, transactions=True), timeout, _descriptions
         )
-        return [_listing(one) for one in found if one.state in wanted]
+        return [_listing(one) for one in found]
 
     def _describe_transaction(self, transactional_id: str, timeout: float) -> Steps[TransactionDetails]:
         [one] = yield from self._ask_about(DescribeTransaction(NO_ID, transactional_id), timeout, _descriptions)

@@ -159,7 +159,7 @@ def test_a_newer_producer_fences_the_older_one(cluster, topic, source, producer,
 
 @pytest.mark.parametrize("sends_again", [False, True])
 def test_after_a_timeout_the_producer_goes_on(cluster, topic, producer, sends_again):
-    with pytest.raises(TransactionAborted), producer.transaction() as transaction:
+    with pytest.raises(TransactionAborted, match="open for too long"), producer.transaction() as transaction:
         transaction.send(topic, "slow").result()
         cluster.advance(seconds=61)
         if sends_again:

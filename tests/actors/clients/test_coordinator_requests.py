@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from barnabas.actors.clients.commands import AskAllCoordinators, AskCoordinator, Failure, Why
 from barnabas.actors.clients.coordinator_requests import ANSWER_MS, CoordinatorRequests
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
 from barnabas.actors.messages.coordinators import FindCoordinator
-from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from barnabas.actors.messages.envelope import Denied, Partition, TopicId, TopicName
 from barnabas.actors.messages.group_admin import (
     CONSUMER,
     DeleteGroup,
@@ -20,7 +22,8 @@ from barnabas.actors.messages.group_admin import (
     ListGroups,
 )
 from barnabas.actors.messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
-from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
+from barnabas.actors.messages.transactions import EndTransaction
+from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS
 from support.recording import Recording
 
 TOPIC = TopicId("offsets")
@@ -49,7 +52,7 @@ class Admin(Actor):
         assert token not in self.answers
         self.answers[token] = failure
 
-    def led_by(self, *leaders: int, topic: bool = True) -> None:
+    def led_by(self, *leaders: int, topic: bool = True, name: str = GROUP_OFFSETS) -> None:
         """Assign the partitions of the topic to these leaders in turn."""
         self.epoch += 1
         asked = self.ctx.drain(FetchLeadership)
@@ -59,7 +62,7 @@ class Admin(Actor):
             cluster_id="c",
             offset=self.epoch,
             brokers=[BrokerPlace(broker, f"b{broker}") for broker in (1, 2, 3)],
-            topics=[TopicName(TOPIC, GROUP_OFFSETS, 12)] if topic else [],
+            topics=[TopicName(TOPIC, name, 12)] if topic else [],
             leaders=[
                 PartitionLeader(Partition(TOPIC, index), leaders[index % len(leaders)], self.epoch)
                 for index in range(12 if topic else 0)
@@ -212,6 +215,19 @@ def test_a_coordinator_that_still_loads_is_asked_again() -> None:
     assert admin.answers == {}
     admin.ctx.sleep(1_000, admin)
     assert "b1/groups" in {to for to, _ in admin.asked(ListGroups)}
+
+
+@pytest.mark.parametrize(("leaders", "why"), [([1], Why.REFUSED), ([1, 2], Why.UNKNOWN_OUTCOME)])
+def test_a_commit_that_is_denied_at_its_repetition_may_have_succeeded(leaders: list[int], why: Why) -> None:
+    admin = Admin()
+    admin.asking.ask(AskCoordinator("t", EndTransaction(0, "billing", 1, 0, commit=True)), admin.ctx)
+    for leader in leaders:
+        admin.led_by(leader, name=TRANSACTIONS)
+        [(_, request)] = admin.asked(EndTransaction)
+    assert isinstance(request, EndTransaction)
+    error = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+    admin.asking.on_denied(Denied(request.id, error, "no ACL allows it"), admin.ctx)
+    assert admin.answers["t"] == Failure(why, "no ACL allows it", error)
 
 
 def test_without_the_topic_there_are_no_groups_once_everybody_has_said_so() -> None:

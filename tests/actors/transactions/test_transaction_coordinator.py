@@ -13,6 +13,7 @@ from barnabas.actors.messages.transactions import (
     AddToTransaction,
     EndTransaction,
     InitTransactions,
+    ListTransactions,
     WriteMarkers,
 )
 from barnabas.actors.time_keeper import TimeChange
@@ -249,6 +250,26 @@ def test_an_administrator_aborts_an_open_transaction_only(world):
     assert abort() is NONE
     assert world.end(producer) is WRONG_STATE
     assert world.visible() == ([], False)
+
+
+def test_no_marker_reaches_the_log_of_a_coordinator(world):
+    producer = world.init()
+    own_log = shard_of(world).log.partition
+    assert world.add(producer, world.orders, own_log) is ErrorCode.INVALID_TOPIC_EXCEPTION
+    assert world.state() == "Empty"
+
+
+def test_a_list_has_only_the_ids_in_the_wanted_states(world):
+    """The list of all ids may be too large for one message, and an operator must still find the open ones."""
+
+    def listed(*states):
+        answer = world.ask(f"{world.coordinator()}/transactions", ListTransactions(0, list(states)))
+        return [one.transactional_id for one in answer.transactions]
+
+    producer = world.init()
+    assert (listed(), listed("Ongoing")) == ([world.name], [])
+    world.add(producer)
+    assert listed("PrepareAbort", "Ongoing") == [world.name]
 
 
 def test_a_cluster_at_level_1_has_no_transactions():

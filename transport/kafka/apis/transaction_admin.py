@@ -79,12 +79,12 @@ async def list_transactions(request: ListTransactionsRequest, context: RequestCo
     response = ListTransactionsResponse(unknown_state_filters=sorted(states - KAFKA_STATES))
     if context.view.image.level < ListTransactions.since_level or context.view.topic(TRANSACTIONS) is None:
         return response
-    answer = await context.ask(TRANSACTION_COORDINATOR, ListTransactions(context.number), TransactionsListed)
+    asked = ListTransactions(context.number, request.state_filters)
+    answer = await context.ask(TRANSACTION_COORDINATOR, asked, TransactionsListed)
     listed = [
         ListedTransaction(found.transactional_id, found.producer_id, found.state.value)
         for found in answer.transactions
-        if (not states or found.state.value in states)
-        and (not producers or found.producer_id in producers)
+        if (not producers or found.producer_id in producers)
         and (request.duration_filter < 0 or context.listener.wall - found.started_ms > request.duration_filter)
     ]
     response.error_code = known_error(answer)
