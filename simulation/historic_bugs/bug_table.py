@@ -14,11 +14,12 @@ from typing import Any
 
 import msgspec
 
-from ..scenarios import disks, groups, kafka, levels, replication, retention
+from ..scenarios import disks, groups, kafka, levels, replication, retention, transactions
 from ..scenarios.disks import PageCacheStage
 from ..scenarios.groups import GroupStage, stage
 from ..scenarios.replication import ScenarioStage
 from ..scenarios.retention import LifeStage
+from ..scenarios.transactions import TransactionStage
 
 
 class Bug(msgspec.Struct, frozen=True):
@@ -248,17 +249,21 @@ BUGS = (
         "late-marker-is-written", 37, "KAFKA-10080",
         "a repeated marker is written again, and ends the next transaction", "T5", "T1",
     ),
-    _of_transactions(
+    Bug(
         "answer-to-earlier-marker", 37, "KAFKA-16352",
-        "the answer to an earlier marker counts for the next transaction", "T1", "T3", "T5",
+        "the answer to an earlier marker counts for the next transaction",
+        ("T1", "T3", "T5"), transactions.an_old_answer_comes_for_a_lost_marker, TransactionStage,
+        rare=True, transactions=True,
     ),
     _of_transactions(
         "markers-lost-in-failover", 37, "KAFKA-9777",
         "a new coordinator sends no markers for earlier decisions", "T7", "T8",
     ),
-    _of_transactions(
+    Bug(
         "completion-is-not-repeated", 0, "KAFKA-5351",
-        "a refused write leaves a transaction ending for ever", "T8",
+        "a refused write leaves a transaction ending for ever",
+        ("T8",), transactions.too_few_replicas_for_a_completion, TransactionStage,
+        rare=True, transactions=True,
     ),
     _of_transactions(
         "timeout-keeps-epoch", 38, "KAFKA-6119",
@@ -268,9 +273,11 @@ BUGS = (
         "unverified-batches", 36, "KAFKA-14402, KAFKA-14561",
         "a late batch opens a transaction that no coordinator knows", "T3", "T5",
     ),
-    _of_transactions(
+    Bug(
         "marker-overtakes-verification", 36, "KIP-890",
-        "a batch is written although its transaction has just ended", "T3", "T5",
+        "a batch is written although its transaction has just ended",
+        ("T3", "T5"), transactions.a_marker_overtakes_a_verification, TransactionStage,
+        rare=True, transactions=True,
     ),
     _of_transactions(
         "transactions-share-epoch", 36, "KIP-890, Jepsen",

@@ -125,11 +125,11 @@ class ScenarioStage(Simulation):
         """Return the latest fetch request of a broker."""
         return self._newest.fetches[name]
 
-    def forge(self, source: str, target: str, body: Message, *, reply: bool = False) -> None:
-        """Deliver this message to the broker at `target` now, as if the broker at `source` had sent it."""
+    def forge(self, source: str, target: str, body: Message, *, reply: bool = False, actor: str = "broker") -> None:
+        """Deliver this message to an actor at `target` now, as if the broker at `source` had sent it."""
         node = self.world.hosts[target].node
         assert node is not None
-        envelope = Envelope(VERSION, f"{source}/broker", Incarnation(1), "broker", node.incarnation, body)
+        envelope = Envelope(VERSION, f"{source}/broker", Incarnation(1), actor, node.incarnation, body)
         frames = [bytes(frame) for frame in Codec().encode(envelope)]
         self.world.receive(self.world.hosts[target], frames, source if reply else f"@{source}#0")
 

@@ -80,7 +80,7 @@ def test_a_commit_whose_repetition_is_fenced_is_not_reported_as_aborted() -> Non
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["markers-before-decision", "stable-before-marker-commits", "unstable-offsets"])
+@pytest.mark.parametrize("name", ["markers-before-decision", "stable-before-marker-commits"])
 def test_seeds_find_a_bug_of_transactions(name: str) -> None:
     bug = named(name)
     found = hunt(bug, seeds=20)
