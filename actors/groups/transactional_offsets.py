@@ -270,8 +270,8 @@ class TransactionalOffsets:
 
 
 def _check_level(ctx: Context) -> None:
-    if ctx.levels.stored(ctx.disk) < EndOffsets.since_level:
-        reason = f"This broker has not reached cluster level {EndOffsets.since_level}, which transactions need."
+    if ctx.levels.stored(ctx.disk) < TransactionalKey.since_level:
+        reason = f"This broker has not reached cluster level {TransactionalKey.since_level}, which transactions need."
         raise GroupRequestRefused(ErrorCode.COORDINATOR_NOT_AVAILABLE, reason)
 
 

@@ -277,7 +277,7 @@ def test_offsets_in_transactions_count_for_the_limits_of_groups(monkeypatch):
     assert scene.stable() == 8
 
 
-@pytest.mark.parametrize("metadata", ["", "é" * 4_096], ids=["many", "long"])
+@pytest.mark.parametrize("metadata", [pytest.param("", marks=pytest.mark.long), "é" * 4_096], ids=["many", "long"])
 @at_limit("transactional_offsets.MAX_TRANSACTIONAL_BYTES")
 def test_the_end_of_the_largest_transaction_fits_into_a_batch(metadata):
     most = MAX_TRANSACTIONAL_BYTES // (RECORD_BYTES + len(f"g{metadata}".encode()))
