@@ -93,6 +93,7 @@ class _PendingRequest:
         self.attempt = 0
         self.awaited_node: Address | None = None  # the node that was asked and has not answered
         self.outcome_unknown = False  # a request was sent and never answered: it may have been done
+        self.unstable = False  # the last answer was that an open transaction may change the offsets
 
     def refusal(self, error: ErrorCode, reason: str) -> Failure:
         """Return the failure after a final refusal of the last attempt."""
@@ -199,7 +200,8 @@ class CoordinatorRequests:
         pending = self._pending.get(reply.id)
         if not isinstance(pending, _PendingRequest):
             return
-        error = ErrorCode.UNSTABLE_OFFSET_COMMIT if _is_unstable(reply) else reply.error
+        pending.unstable = _is_unstable(reply)
+        error = ErrorCode.UNSTABLE_OFFSET_COMMIT if pending.unstable else reply.error
         if error in _LATER:
             pending.awaited_node = None
             pending.outcome_unknown = pending.outcome_unknown or reply.error is ErrorCode.REQUEST_TIMED_OUT
@@ -320,6 +322,9 @@ class CoordinatorRequests:
         if isinstance(pending, _PendingListing):
             what = "transactions" if pending.command.transactions else "groups"
             return Failure(Why.TIMED_OUT, f"not every broker listed its {what} in time: try again")
+        if pending.unstable:
+            sentence = f"an open transaction may still change the offsets of {pending.subject}"
+            return Failure(Why.TIMED_OUT, f"{sentence}: `barnabas transaction describe` shows it")
         return Failure(
             Why.TIMED_OUT, f"the coordinator of {pending.subject} did not answer in time: are enough brokers up?"
         )

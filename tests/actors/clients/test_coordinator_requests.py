@@ -22,6 +22,7 @@ from barnabas.actors.messages.group_admin import (
     ListGroups,
 )
 from barnabas.actors.messages.leadership import BrokerPlace, FetchLeadership, Leadership, PartitionLeader
+from barnabas.actors.messages.offsets import CommittedOffset, FetchOffsets, OffsetsFetched
 from barnabas.actors.messages.transactions import EndTransaction
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS
 from support.recording import Recording
@@ -228,6 +229,22 @@ def test_a_commit_that_is_denied_at_its_repetition_may_have_succeeded(leaders: l
     error = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
     admin.asking.on_denied(Denied(request.id, error, "no ACL allows it"), admin.ctx)
     assert admin.answers["t"] == Failure(why, "no ACL allows it", error)
+
+
+def test_a_timeout_names_the_open_transaction_that_keeps_the_offsets_unstable() -> None:
+    admin, partition = Admin(), Partition(TopicId("orders"), 0)
+    admin.asking.ask(AskCoordinator("t", FetchOffsets(0, "g", -1, [partition], require_stable=True), 1_000), admin.ctx)
+    admin.led_by(1)
+    unstable = [CommittedOffset(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT)]
+    while not admin.answers:
+        for _, question in admin.asked(FetchOffsets):
+            assert isinstance(question, FetchOffsets)
+            admin.asking.on_reply(OffsetsFetched(question.id, ErrorCode.NONE, "", unstable), admin.ctx)
+        admin.ctx.sleep(10, admin)
+    failure = admin.answers["t"]
+    assert isinstance(failure, Failure)
+    assert failure.why is Why.TIMED_OUT
+    assert "an open transaction may still change the offsets of group g" in failure.sentence
 
 
 def test_without_the_topic_there_are_no_groups_once_everybody_has_said_so() -> None:
