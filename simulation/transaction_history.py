@@ -61,6 +61,7 @@ class Member(NamedTuple):
 
     name: str
     epoch: int
+    leader_epochs: dict[Place, int]  # committed with the offsets, so that the next owner asks no earlier leader
 
 
 class MustAbort(Exception):

@@ -219,7 +219,7 @@ class KafkaClient(Actor):
         return leader
 
     def leader_epoch(self, place: Place) -> int:
-        return self._leaders[place][1]
+        return self._leaders.get(place, (-1, -1))[1]
 
     def learn(self, place: Place, leader: int, epoch: int) -> None:
         """Note a leader, unless a newer one is known (KIP-320)."""

@@ -216,6 +216,8 @@ class KafkaMember(KafkaConsumer):
                         offset = each.committed_offset if each.committed_offset >= 0 else EARLIEST
                         self.application.assigned([AssignedPartition(*place, Start(offset), generation)])
                         self.read(place, generation, offset)
+                        if each.committed_leader_epoch > self.leader_epoch(place):
+                            self.learn(place, -1, each.committed_leader_epoch)  # its metadata is too old (KIP-320)
             self.proceed()
             return
 

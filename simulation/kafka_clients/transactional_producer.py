@@ -83,7 +83,10 @@ class TransactionalProducer(KafkaProducer):
             await self._insist(AddOffsetsToTxnRequest(self._id, *self._identity, PIPELINE))
         self._added.add(PIPELINE)
         name, offsets = self._transaction.name, self._transaction.offsets.items()
-        parts = by_topic((at[0], TxnOffsetCommitRequestPartition(at[1], offset, -1, name)) for at, offset in offsets)
+        parts = by_topic(
+            (at[0], TxnOffsetCommitRequestPartition(at[1], offset, member.leader_epochs[at], name))
+            for at, offset in offsets
+        )
         topics = [TxnOffsetCommitRequestTopic(*each) for each in parts]
         request = TxnOffsetCommitRequest(self._id, PIPELINE, *self._identity, member.epoch, member.name, None, topics)
         await self._insist(request)

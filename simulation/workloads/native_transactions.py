@@ -57,11 +57,13 @@ class NativeClient:
     async def commit_offsets(self, member: Member) -> None:
         transaction, ids = self._transaction, {name: topic for topic, name in self._run.metadata.topics.items()}
         offsets = [
-            NewOffset(Partition(ids[topic], index), offset, -1, transaction.name)
+            NewOffset(Partition(ids[topic], index), offset, member.leader_epochs[topic, index], transaction.name)
             for (topic, index), offset in transaction.offsets.items()
         ]
         name = self._writer.transactional_id
-        request = CommitOffsetsInTransaction(0, PIPELINE, -1, name, -1, -1, *member, offsets, add=True)
+        request = CommitOffsetsInTransaction(
+            0, PIPELINE, -1, name, -1, -1, member.name, member.epoch, offsets, add=True
+        )
         if await self._ask(lambda token: AskCoordinator(token, request, PATIENT_MS)):
             raise MustAbort
 

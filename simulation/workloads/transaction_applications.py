@@ -172,11 +172,16 @@ class Reader(Process):
     def __init__(self, workload: TransactionsWorkload, name: str) -> None:
         Process.__init__(self, workload, name)
         self.positions: dict[Place, int] = {}
+        self._reached: dict[Place, int] = {}  # the highest positions before the last `seek`
         self._generation = 0
         self._at_end: set[Place] = set()  # the partitions whose end it has asked for
 
     def seek(self, starts: Sequence[tuple[str, int, int]]) -> None:
-        """Read these partitions from these offsets."""
+        """Read these partitions from these offsets, but not from beyond those that it has reached. A replaced leader
+        whose lease still lasts would refuse an offset of its successor.
+        """
+        self._reached |= {at: max(position, self._reached.get(at, 0)) for at, position in self.positions.items()}
+        starts = [(topic, index, min(offset, self._reached.get((topic, index), 0))) for topic, index, offset in starts]
         self._generation += 1
         self.positions.clear()
         self._at_end = {(topic, index) for topic, index, offset in starts if offset == LATEST}
@@ -238,8 +243,9 @@ class Stage(Writer, Reader):
         return any(self._arrived.values())
 
     async def _work(self, transaction: Transaction, plan: Plan) -> None:
-        member = Member(self.consumer.member, self.consumer.epoch)
         taken, self._arrived = {place: records for place, records in self._arrived.items() if records}, {}
+        epochs = {place: self.consumer.leader_epoch(place) for place in taken}
+        member = Member(self.consumer.member, self.consumer.epoch, epochs)
         transaction.offsets = {place: self.positions[place] for place in taken}
         transaction.inputs = [(place[1], record.offset) for place, records in taken.items() for record in records]
         for index in range(self.workload.partitions):

@@ -126,14 +126,13 @@ class WritePlain(TransactionsCommand, frozen=True):
 
 
 class Seek(TransactionsCommand, frozen=True):
-    """Let the reader go to these offsets, or to the last ones that it may know to be committed."""
+    """Let the reader go to these offsets."""
 
     of: ClassVar[str] = "transactions"
     starts: list[tuple[str, int, int]]
 
     def act(self, workload: TransactionsWorkload) -> None:
-        log = workload.checker.log
-        workload.reader.seek([(topic, index, min(at, log((topic, index)).end)) for topic, index, at in self.starts])
+        workload.reader.seek(self.starts)
 
 
 class CutTable(TransactionsCommand, frozen=True):
