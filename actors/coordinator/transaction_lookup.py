@@ -1,10 +1,14 @@
 """Finds the transaction coordinator of a producer id.
 
-A coordinator makes producer ids from its partition of `__transaction_state` and an offset in it. So they are unique
-without the controller, and a leader that knows only the producer id of an open transaction can find its coordinator.
+A producer id names its partition of `__transaction_state`. So a leader that knows only the producer id of an open
+transaction can find its coordinator. The rest of the id is random: a counter in the log would give an id out again
+after a restored snapshot or an unclean election, while its first owner may still write.
 """
 
 from __future__ import annotations
+
+from collections.abc import Container
+from random import Random
 
 from ...storage.records.markers import TRANSACTIONAL_IDS
 from ..kernel import Address, address
@@ -13,9 +17,11 @@ from ..metadata.image import MetadataImage
 from ..metadata.internal_topics import TRANSACTIONS
 
 
-def producer_id_at(index: int, partitions: int, offset: int) -> int:
-    """Return the producer id that the record at this offset of a partition of `__transaction_state` may give out."""
-    return TRANSACTIONAL_IDS[offset * partitions + index]
+def new_producer_id(index: int, partitions: int, taken: Container[int], random: Random) -> int:
+    """Return a producer id for this partition of `__transaction_state`."""
+    while (drawn := random.choice(TRANSACTIONAL_IDS[index::partitions])) in taken:
+        pass
+    return drawn
 
 
 def index_of_producer(producer_id: int, partitions: int) -> int:

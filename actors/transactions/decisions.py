@@ -61,7 +61,7 @@ class Situation(NamedTuple):
     wall: int
     image: MetadataImage
     leader_epoch: int
-    new_producer_id: Callable[[], int]  # valid only if the decision writes a record
+    new_producer_id: Callable[[], int]
     max_timeout_ms: int
     last_epoch: int
 

@@ -16,7 +16,7 @@ from functools import partial
 from ..coordinator.deadlines import Deadlines
 from ..coordinator.runtime import DeferredReply
 from ..coordinator.shard import Shard
-from ..coordinator.transaction_lookup import producer_id_at
+from ..coordinator.transaction_lookup import new_producer_id
 from ..errors import ErrorCode
 from ..events.transactions import TransactionHoldsReaders
 from ..kernel import Address, Context, Millis
@@ -140,12 +140,12 @@ class TransactionShard(Shard):
             action(ctx)
 
     def _decider(self, name: str, ctx: Context) -> Decider:
-        new_producer_id = partial(producer_id_at, self.log.partition.index, self._partitions, self.log.end)
+        taken = self.transactions.id_of_producer
         situation = Situation(
             ctx.wall,
             self._metadata.image,
             self.log.leader_epoch,
-            new_producer_id,
+            partial(new_producer_id, self.log.partition.index, self._partitions, taken, ctx.random),
             self._max_timeout_ms,
             self._last_epoch,
         )

@@ -220,6 +220,13 @@ def test_the_last_epoch_is_followed_by_a_new_producer_id(world):
     assert world.visible() == (["last", "first"], False)
 
 
+def test_two_clusters_with_the_same_log_give_out_different_producer_ids():
+    """As a cluster does before and after it is restored, while the producers of the lost time may still write."""
+    first, second = TransactionWorld(), TransactionWorld()
+    second.world.hosts[second.coordinator()].node.random.seed("another start")
+    assert first.init()[0] != second.init()[0]
+
+
 def test_an_unused_id_expires_with_all_its_records():
     world = TransactionWorld(configs={"transactional.id.expiration.ms": "2000"})
     producer = world.init()

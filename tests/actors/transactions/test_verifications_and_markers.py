@@ -41,7 +41,7 @@ def lose_the_marker(world, producer):
 
 
 def test_under_v1_a_batch_for_a_partition_that_was_not_added_is_refused(world):
-    assert world.write(world.init(), "v", v2=False) is WRONG_STATE
+    assert world.write(world.init(), "v", v2=False) is ErrorCode.TRANSACTION_ABORTABLE
     assert log_end(world) == 0
 
 
