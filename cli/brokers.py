@@ -190,6 +190,8 @@ def run_add(arguments: argparse.Namespace) -> int:
             _await(admin, node.id, fenced=False)
             address = formatted.config.node(node.id).address.removeprefix("tcp://")
             print(f"broker {node.id} serves at {address}")
+            if node.id in formatted.metrics:
+                print(f"it has its metrics at {formatted.metrics[node.id]}/metrics")
     print("it has no replicas yet: `barnabas reassign execute` moves some to it")
     return 0
 

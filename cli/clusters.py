@@ -140,8 +140,8 @@ def run_up(arguments: argparse.Namespace) -> int:
                 print(line, flush=True)
             if formatted.config.registry is not None and formatted.config.registry.id not in gone:
                 print(f"schema registry: {formatted.registry}", flush=True)
-            if formatted.metrics:
-                print("metrics:", *(f"{url}/metrics" for url in formatted.metrics.values()), flush=True)
+            if urls := [f"{url}/metrics" for node, url in formatted.metrics.items() if node not in gone]:
+                print("metrics:", *urls, flush=True)
             if formatted.config.cluster.secure:
                 _print_security(formatted)
         else:

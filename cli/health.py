@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, data_of, elsewhere, seconds, whole
 
 if TYPE_CHECKING:
-    from ..actors.messages.describe_cluster import Described
+    from ..actors.messages.describe_cluster import Described, PartitionDescription, TopicDescription
     from ..client import Admin
 
 PAUSE_S = 0.1
@@ -27,7 +27,7 @@ def register(commands: Commands) -> None:
             barnabas health --node 2 --wait 60       until node 2 is ready; it needs `metrics`
         """,
         notes="The exit code is 0 only if the controllers have a majority, and every partition has a leader that\n"
-        "serves, enough replicas in sync, and room on their disks.",
+        "serves, and enough replicas in sync that have room on their disks.",
     )
     add_cluster(health)
     health.add_argument("--node", type=whole, metavar="N", help="ask only whether this node is ready")
@@ -66,20 +66,24 @@ def _of_node(arguments: argparse.Namespace) -> str:
     from ..cluster.directory.discovery import existing
 
     node = next((node for node in existing(data_of(arguments)).config.nodes if node.id == arguments.node), None)
-    if node is None or node.metrics_endpoint is None:
-        raise WrongUsage(f"the cluster has no node {arguments.node} with `metrics`, at whose port it would be asked")
+    if node is None:
+        raise WrongUsage(f"the cluster has no node {arguments.node}")
+    if node.metrics_endpoint is None:
+        raise WrongUsage(f"--node asks at the port for metrics, and node {node.id} has none: give it `metrics`")
     connection = HTTPConnection(node.metrics_endpoint.from_here.plain, timeout=arguments.timeout)
     try:
         connection.request("GET", "/health/ready")
         response = connection.getresponse()
-        sentence = f"node {node.id} is {response.read(1_000).decode(errors='replace').strip()}"
+        state = response.read(1_000).decode(errors="replace").strip()
     except (OSError, HTTPException) as error:
         raise Unhealthy(f"node {node.id} does not answer at {node.metrics}: {error}") from None
     finally:
         connection.close()
-    if response.status != 200:
-        raise Unhealthy(sentence)
-    return sentence
+    if state.startswith("not ready: "):
+        raise Unhealthy(f"node {node.id} is {state}")
+    if (response.status, state) != (200, "ready"):
+        raise Unhealthy(f"another program answers at {node.metrics}, the port of node {node.id}")
+    return f"node {node.id} is ready"
 
 
 def _of_cluster(arguments: argparse.Namespace) -> str:
@@ -88,14 +92,16 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
     with admin_of(arguments) as admin:
         cluster = admin.describe_cluster(timeout=arguments.timeout)
         _check_metadata(cluster)
-        _check_brokers(admin, cluster, arguments.timeout)
+        full = _ask_brokers(admin, cluster, arguments.timeout)
+    _check_disks(cluster, full)
     partitions = [partition for topic in cluster.topics for partition in topic.partitions]
     behind = sum(len(each.isr) < len(each.replicas) - len(each.adding) for each in partitions)
     serving = sum(not broker.fenced for broker in cluster.brokers)
     sentence = (
         f"{serving} of {counted(len(cluster.brokers), 'broker')} serving, {counted(len(partitions), 'partition')}"
     )
-    return f"{sentence} writable" + (f", {behind} under-replicated" if behind else "")
+    sentence += f" writable, {behind} under-replicated" if behind else " writable"
+    return "; ".join([sentence, *map(_disk_is_full, full)])
 
 
 def _check_metadata(cluster: "Described") -> None:
@@ -105,33 +111,65 @@ def _check_metadata(cluster: "Described") -> None:
         raise Unhealthy(f"the controllers have had no majority since {since}")
     if all(broker.fenced for broker in cluster.brokers):
         raise Unhealthy("no broker serves")
-    leaderless, short = [], []
+    leaderless: list[str] = []
+    short: list[str] = []
+    unknown: list[str] = []
     for topic in cluster.topics:
         for partition in topic.partitions:
-            least = min(int(topic.configs.get("min.insync.replicas", 1)), len(partition.replicas))
             if partition.leader < 0:
                 leaderless.append(f"{topic.name}-{partition.index}")
-            elif len(partition.isr) < least:
-                short.append(f"{topic.name}-{partition.index}")
-    for names, lack in ((leaderless, "no leader"), (short, "too few replicas in sync")):
+            elif len(partition.isr) < _least_in_sync(topic, partition):
+                (short if topic.configs else unknown).append(f"{topic.name}-{partition.index}")
+    for names, lack in (
+        (leaderless, "no leader"),
+        (short, "too few replicas in sync"),
+        (unknown, "replicas are missing, and only a user with DESCRIBE_CONFIGS sees whether enough are left"),
+    ):
         if names:
             raise Unhealthy(f"{lack} for {names[0]}" + (f" and {len(names) - 1} more" if names[1:] else ""))
 
 
-def _check_brokers(admin: "Admin", cluster: "Described", timeout: float) -> None:
-    """Without a majority the metadata shows the past, and brokers notice that only after some seconds. So each broker
+def _least_in_sync(topic: "TopicDescription", partition: "PartitionDescription") -> int:
+    """Return the in-sync replicas that a write needs. All of them, if the user may not see the configs."""
+    replication = len(partition.replicas) - len(partition.adding)
+    return min(int(topic.configs.get("min.insync.replicas", replication)), replication)
+
+
+def _check_disks(cluster: "Described", full: list[int]) -> None:
+    """A leader with a full disk refuses writes. A follower with one leaves the in-sync replicas at the next write."""
+    if len(full) == sum(not broker.fenced for broker in cluster.brokers):
+        raise Unhealthy(_disk_is_full(full[0]))
+    for topic in cluster.topics:
+        for partition in topic.partitions:
+            if partition.leader in full:
+                raise Unhealthy(_disk_is_full(partition.leader))
+            leaving = [broker for broker in full if broker in partition.isr]
+            if len(partition.isr) - len(leaving) < _least_in_sync(topic, partition):
+                raise Unhealthy(_disk_is_full(leaving[0]))
+
+
+def _disk_is_full(broker: int) -> str:
+    return f"the disk of broker {broker} is full"
+
+
+def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> list[int]:
+    """Return the brokers whose disks are full.
+
+    Without a majority the metadata shows the past, and brokers notice that only after some seconds. So each broker
     that counts as serving must answer, and each leader must prove its lease.
     """
     from ..client.errors import NotAuthorized, OperationTimeout
 
     led = {each.leader: (topic.name, each.index) for topic in cluster.topics for each in topic.partitions}
+    full = []
     for broker in (each.broker for each in cluster.brokers if not each.fenced):
         try:
             if admin.usable_bytes(broker, timeout=timeout) == 0:
-                raise Unhealthy(f"the disk of broker {broker} is full")
+                full.append(broker)
             if broker in led:
                 admin.list_offsets([led[broker]], timeout=timeout)
         except OperationTimeout:
             raise Unhealthy(f"broker {broker} does not answer, or has lost contact with the controllers") from None
         except NotAuthorized as error:
             raise WrongUsage(f"`health` needs DESCRIBE on the cluster: {error}") from None
+    return full

@@ -205,6 +205,8 @@ class Cluster:
         config = with_topic_defaults(config, before.config).with_level(before.config.cluster.level)
         if config.registry is not None:
             config = with_registry(config)  # checks it against that level
+        if any(node.metrics for node in config.nodes):
+            config = with_metrics(config)  # the same
         return with_broker_configs(config, self._broker_configs) if self._broker_configs else config
 
     def stop(self, patience: float = STOP_PATIENCE) -> None:

@@ -31,7 +31,9 @@ class OfNode:
     )
     REFUSALS = Family("barnabas_access_refusals_total", "counter", "kind", "Refused handshakes, logins and operations.")
     FLUSH = Family("barnabas_flush_seconds", "histogram", "", "Flushes of the disk.")
-    DISK_FREE = Family("barnabas_disk_free_bytes", "gauge", "", "Free space on the disk of the data directory.")
+    DISK_FREE = Family(
+        "barnabas_disk_free_bytes", "gauge", "", "Free space on the disk of the data directory; 0 also without inodes."
+    )
     DISK_SIZE = Family("barnabas_disk_size_bytes", "gauge", "", "The size of this disk.")
     CPU = Family("process_cpu_seconds_total", "counter", "", "Processor time of the process.")
     MEMORY = Family("process_resident_memory_bytes", "gauge", "", "Physical memory of the process.")

@@ -25,6 +25,7 @@ from ...actors.node import Node
 from ...actors.quorum.raft import Raft
 from ...actors.quota_meter import QuotaMeter
 from ...storage.disk.descriptors import descriptor_limit
+from ...storage.disk.interface import StorageError
 from ...transport.histogram import Histogram
 from ...transport.kafka.faults.error_names import error_name
 from ...transport.kafka.request_metrics import RequestMetrics
@@ -106,16 +107,16 @@ class NodeMetrics:
         page.add_histogram(OfNode.FLUSH, self.flushes)
 
     def _of_process(self, page: Page) -> None:
-        with suppress(OSError, psutil.Error):  # a node without a disk or descriptors has other metrics that tell so
+        with suppress(OSError, psutil.Error):  # the process may have no descriptor left
             page.add(OfNode.FDS_ALLOWED, descriptor_limit())
             with self._process.oneshot():
                 page.add(OfNode.CPU, sum(self._process.cpu_times()[:2]))
                 page.add(OfNode.MEMORY, self._process.memory_info().rss)
                 page.add(OfNode.STARTED, self._process.create_time())
                 page.add(OfNode.OPEN_FDS, self._process.num_fds())
-            disk = shutil.disk_usage(self._directory)
-            page.add(OfNode.DISK_FREE, disk.free)
-            page.add(OfNode.DISK_SIZE, disk.total)
+        with suppress(OSError, StorageError):
+            page.add(OfNode.DISK_FREE, self._node.disk.free())
+            page.add(OfNode.DISK_SIZE, shutil.disk_usage(self._directory).total)
 
     def _of_listeners(self, page: Page) -> None:
         if self._broker is not None:

@@ -21,6 +21,7 @@ from .node_metrics import NodeMetrics
 from .text import CONTENT_TYPE
 
 MAX_CONNECTIONS = 32  # a node has a few scrapers and probes, and its descriptors are for its clients
+MAX_WAITING = 16  # for the metrics of the cluster, which may take seconds; the other connections are left for probes
 
 CLUSTER_KEPT_S = 5.0
 """The metrics of the cluster ask every broker, so they are collected at most so often."""
@@ -44,6 +45,7 @@ class MetricsServer:
         self._one_scrape = asyncio.Lock()  # the slices of several scrapes would add up in one turn
         self._cluster: Future[Response] | None = None  # the last collection, which may still run
         self._cluster_at = 0.0  # its end
+        self._waiting = 0  # requests for it
         self._starting: asyncio.Task[None] | None = None
         self._server = HttpServer(self._handle, _text, 0, log, MAX_CONNECTIONS)
         self._server.bind(address)
@@ -72,15 +74,25 @@ class MetricsServer:
             why = why_not_ready(self._node)
             return _text(503, f"not ready: {why}") if why else _text(200, "ready")
         if path == "/metrics/cluster":
-            return await asyncio.wrap_future(self._of_cluster())
+            return await self._of_cluster()
         async with self._one_scrape:
             return Response(200, (await self.metrics.collect(self._messages)).encode(), CONTENT_TYPE)
 
-    def _of_cluster(self) -> Future[Response]:
+    async def _of_cluster(self) -> Response:
+        if self._waiting >= MAX_WAITING:
+            return _text(503, f"{MAX_WAITING} requests wait for the metrics of the cluster already: try again.")
+        self._waiting += 1
+        try:
+            return await asyncio.wrap_future(self._collection())
+        finally:
+            self._waiting -= 1
+
+    def _collection(self) -> Future[Response]:
         if self._cluster is None or (self._cluster.done() and monotonic() - self._cluster_at > CLUSTER_KEPT_S):
-            self._cluster = Future()
-            self._cluster.set_running_or_notify_cancel()  # a client that leaves must not cancel it for the others
-            threading.Thread(target=self._collect, args=(self._cluster,), name="metrics", daemon=True).start()
+            result: Future[Response] = Future()
+            result.set_running_or_notify_cancel()  # a client that leaves must not cancel it for the others
+            threading.Thread(target=self._collect, args=(result,), name="metrics", daemon=True).start()
+            self._cluster = result  # only now: without a thread it would never be done
         return self._cluster
 
     def _collect(self, result: Future[Response]) -> None:

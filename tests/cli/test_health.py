@@ -2,16 +2,26 @@
 
 import json
 import signal
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas import Cluster
+from barnabas.actors.messages.describe_cluster import (
+    PartitionDescription,
+    TopicDescription,
+)
+from barnabas.cli import health
 from barnabas.cli.main import main
 from barnabas.cli.topic_sizes import size_text
 from barnabas.cluster import catalogue
 from barnabas.cluster.config.addresses import Endpoint, free_ports
-from barnabas.cluster.config.loading import ConfigError, parse
+from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.monitoring.json_log import ERRORS, WARNINGS
 from support.real_clusters import eventually, home
 
@@ -45,6 +55,86 @@ def test_health_follows_the_failures_of_a_cluster(ask):
         assert ask(cluster, "health", "--node", "3", "--wait", "30")[0] == 0
         cluster.kill(2)
         assert eventually(lambda: ask(cluster, "health") == (1, "unhealthy: too few replicas in sync for strict-0"))
+
+
+class Answers:
+    """An admin of a cluster whose brokers all answer."""
+
+    def __init__(self, cluster, full):
+        self.describe_cluster = lambda timeout: cluster
+        self.usable_bytes = lambda broker, timeout: int(broker not in full)
+        self.list_offsets = lambda partitions, timeout: {}
+
+
+@pytest.fixture(scope="module")
+def described():
+    """A real description with four brokers and no topic."""
+    with Cluster(brokers=1, isolation="thread") as cluster, cluster.admin() as admin:
+        found = admin.describe_cluster()
+    return replace(found, brokers=[replace(found.brokers[0], broker=number) for number in (1, 2, 3, 4)])
+
+
+TWO = {"min.insync.replicas": "2"}
+
+
+@pytest.mark.parametrize(
+    ("configs", "isr", "adding", "full", "line"),
+    [
+        (TWO, [1, 2, 3], [], {1}, "unhealthy: the disk of broker 1 is full"),
+        (TWO, [1, 2, 3], [], {2, 3}, "unhealthy: the disk of broker 2 is full"),
+        (TWO, [1, 2], [], {2}, "unhealthy: the disk of broker 2 is full"),
+        (TWO, [], [], {1, 2, 3, 4}, "unhealthy: the disk of broker 1 is full"),
+        (TWO, [1, 2, 3], [], {3}, "1 partition writable; the disk of broker 3 is full"),
+        (TWO, [1, 2, 3], [], {4}, "1 partition writable; the disk of broker 4 is full"),
+        (TWO, [1], [2, 3], (), "1 partition writable"),  # a move from one replica to three
+        ({}, [1, 2, 3], [], (), "1 partition writable"),
+        ({}, [1], [], (), "unhealthy: replicas are missing, and only a user with DESCRIBE_CONFIGS sees whether"),
+    ],
+)
+def test_health_says_whether_writes_work(described, monkeypatch, capsys, configs, isr, adding, full, line):
+    partition = PartitionDescription(0, [1, 2, 3], isr, [], 1, 0, 0, adding=adding)
+    cluster = replace(described, topics=[TopicDescription(bytes(16), "t", configs, [partition])] if isr else [])
+    monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(Answers(cluster, full)))
+    assert main(["health"]) == line.startswith("unhealthy")
+    assert line in capsys.readouterr().out
+
+
+def test_another_program_at_the_port_is_not_a_ready_node(tmp_path, ask):
+    with Cluster(brokers=1, metrics=True, isolation="thread", data=tmp_path) as cluster:
+        port = int(cluster.metrics[1].rpartition(":")[2])
+    with socket.create_server(("127.0.0.1", port)) as other, ThreadPoolExecutor(1) as pool:
+        asked = pool.submit(ask, SimpleNamespace(directory=tmp_path), "health", "--node", "1", "--timeout", "30")
+        with other.accept()[0] as client:
+            client.recv(1_000)
+            client.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n<html>")
+            assert asked.result() == (1, f"unhealthy: another program answers at 127.0.0.1:{port}, the port of node 1")
+
+
+def test_data_that_is_pinned_to_level_1_gets_no_metrics(tmp_path):
+    with Cluster(config=local(1).with_level(1), isolation="thread", data=tmp_path):
+        pass
+    with (
+        pytest.raises(ConfigError, match=r"0\.2\.0 cannot read"),
+        Cluster(1, metrics=True, isolation="thread", data=tmp_path),
+    ):
+        pass
+    assert "metrics" not in json.loads((tmp_path / "cluster.json").read_text("utf-8"))["config"]["node"][0]
+
+
+@pytest.mark.long
+def test_commands_name_the_ports_for_metrics_that_are_served(tmp_path):
+    with home(tmp_path) as place:
+        nodes = "".join(f'[[node]]\nid = {number}\nmetrics = "127.0.0.1:0"\n' for number in (1, 2))
+        [taken] = free_ports([Endpoint("127.0.0.1", 0)])
+        (tmp_path / "c.toml").write_text(f'{nodes}[[node]]\nid = 3\nmetrics = "{taken.plain}"\n', "utf-8")
+        assert f"http://{taken.plain}/metrics" in place.barnabas("up", tmp_path / "c.toml", "--detach").out
+        added = place.barnabas("broker", "add").out
+        assert f"its metrics at {json.loads(place.barnabas('ps', '--json').out)[3]['metrics']}/metrics" in added
+        place.barnabas("down")
+        with socket.create_server(("127.0.0.1", taken.port)):
+            again = place.barnabas("up", "--detach").out
+            place.barnabas("down")
+        assert "metrics: http" in again and taken.plain not in again
 
 
 def test_topics_show_offsets_sizes_and_rates(ask):

@@ -5,9 +5,11 @@ import random
 import re
 import runpy
 import socket
+import threading
 from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -20,6 +22,7 @@ from barnabas import Cluster, Producer
 from barnabas.cluster.monitoring import server
 from barnabas.cluster.monitoring.families import SECTIONS
 from barnabas.cluster.monitoring.text import Family, Page, labels
+from barnabas.storage.disk.flush import System
 from support.limits import at_limit
 from support.real_clusters import eventually
 
@@ -132,6 +135,43 @@ def test_the_cluster_has_offsets_and_lags_whatever_the_name_of_a_group(cluster):
         3,
     ]
     assert now("kafka_consumergroup_members", consumergroup=group) == 0
+
+
+def test_a_disk_on_which_the_broker_finds_no_room_has_no_free_bytes(monkeypatch):
+    """That is also so without inodes, when the operating system still counts free blocks."""
+    with Cluster(brokers=1, metrics=True, isolation="thread") as cluster:
+        assert scrape(cluster)("barnabas_disk_free_bytes") > 0
+        monkeypatch.setattr(System, "free", lambda *_: 0)
+        assert eventually(lambda: scrape(cluster)("barnabas_disk_free_bytes") == 0)
+
+
+def test_a_collection_that_got_no_thread_is_tried_again(monkeypatch):
+    def refuse(**_):
+        raise RuntimeError("can't start new thread")
+
+    with Cluster(brokers=1, metrics=True, isolation="thread") as cluster:
+        with monkeypatch.context() as patch:
+            patch.setattr(server, "threading", SimpleNamespace(Thread=refuse))
+            assert get(cluster, "/metrics/cluster")[0] == 500
+        assert get(cluster, "/metrics/cluster")[0] == 200
+
+
+@at_limit("server.MAX_WAITING")
+def test_clients_that_wait_for_the_cluster_do_not_keep_probes_out(monkeypatch):
+    request, go_on = b"GET /metrics/cluster HTTP/1.1\r\nHost: x\r\n\r\n", threading.Event()
+    collect = server.MetricsServer._collect
+    monkeypatch.setattr(server.MetricsServer, "_collect", lambda *given: go_on.wait(60) and collect(*given))
+    with Cluster(brokers=1, metrics=True, isolation="thread") as cluster, ExitStack() as stack:
+        stack.callback(go_on.set)
+        host, port = cluster.metrics[1].removeprefix("http://").split(":")
+        clients = []
+        for _ in range(server.MAX_CONNECTIONS + 1):
+            clients.append(stack.enter_context(socket.create_connection((host, int(port)), timeout=30)))
+            clients[-1].sendall(request)
+            assert get(cluster, "/health/live")[0] == 200
+        assert clients[-1].recv(12) == b"HTTP/1.1 503"
+        go_on.set()
+        assert clients[0].recv(12) == b"HTTP/1.1 200"
 
 
 def test_other_paths_and_methods_are_refused(cluster):
