@@ -2,6 +2,7 @@
 
 LSO      The last stable offset in a response is the first offset of the oldest transaction without a marker below
          the high watermark of this response, or else that high watermark. It is not below the start of the log.
+             A new leader that does not know its high watermark yet may not know it either, and tells that start.
 ABORTED  Each abort that a response lists is a real one.
 READ     After its filter, a consumer has the plain records and those of committed transactions, and no others. In a
          compacted topic a record may be missing if it is a tombstone, or if a later visible record has its key.
@@ -12,6 +13,8 @@ from __future__ import annotations
 from typing import cast
 
 from ...actors.clients.consumer_callbacks import Chunk
+from ...actors.messages.consume import Consumed
+from ...actors.messages.envelope import Envelope
 from ...storage.log.log import Log
 from ...storage.records.batch import Record
 from ...transport.kafka.messages.fetch import PartitionData
@@ -29,10 +32,19 @@ class CommittedReadsChecker(Checker):
     that the checkers do not know yet, which happens while they cannot read the damaged disk of a leader.
     """
 
+    says = (Consumed,)
+
     def __init__(self, transactions: TransactionsChecker) -> None:
         self._transactions = transactions
         self._run = transactions.run
         self._compacted = "compact" in str(self._run.swarm.workloads["transactions"]["policy"])
+        self._provisional: set[tuple[Place, int]] = set()  # the high watermarks that such new leaders have told
+
+    def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
+        for part in cast("Consumed", envelope.body).partitions:
+            if part.hw < 0 <= part.last_stable:
+                topic = self._run.metadata.topics[part.partition.topic]
+                self._provisional.add(((topic, part.partition.index), part.served))
 
     def responded(self, place: Place, response: PartitionData) -> None:
         """Check a partition in the response to a fetch."""
@@ -41,7 +53,8 @@ class CommittedReadsChecker(Checker):
             return
         expected = max(log.last_stable(hw), response.log_start_offset)
         self.premise("LSO" if expected == hw else "LSO behind")
-        if response.last_stable_offset != expected:
+        unknown = (place, hw) in self._provisional and response.last_stable_offset == response.log_start_offset
+        if response.last_stable_offset != expected and not unknown:
             what = f"{log.name} has the last stable offset {expected} at the high watermark {hw}"
             self.violated("LSO", f"{what}, and a consumer was told {response.last_stable_offset}")
         for listed in response.aborted_transactions or ():

@@ -10,6 +10,7 @@ import pytest
 from barnabas.actors.clients.consumer_callbacks import Chunk
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, Message
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition
 from barnabas.actors.messages.envelope import Envelope, Partition
 from barnabas.actors.messages.offsets import NewOffset
 from barnabas.actors.messages.transactions import (
@@ -347,6 +348,23 @@ def test_only_an_earlier_unanswered_end_of_v1_excuses_a_commit_that_nobody_asked
     else:
         with pytest.raises(Violation, match="T1"):
             forge.mark(HERE, epoch=1)
+
+
+def test_only_a_leader_without_a_high_watermark_may_tell_the_log_start_as_stable_offset() -> None:
+    forge = Forge()
+    forge.begin(HERE)
+    forge.mark(HERE)
+    forge.run.metadata.topics[SOMEWHERE.topic] = INPUT
+    response = PartitionData(high_watermark=2, last_stable_offset=0, log_start_offset=0)
+
+    def answer(hw: int) -> None:
+        part = ConsumedPartition(SOMEWHERE, ErrorCode.NONE, hw, served=2, last_stable=0)
+        forge.reads.sent(forge.run.world, "b1", "x", envelope(Consumed(1, [part])))
+        forge.reads.responded(HERE, response)
+
+    with pytest.raises(Violation, match="LSO"):
+        answer(2)
+    answer(-1)
 
 
 def test_only_offsets_of_an_earlier_transaction_excuse_its_inputs() -> None:
