@@ -28,6 +28,7 @@ NOT_PLAYED = {
     "barnabas bench growth",
     "barnabas bench idle",
     "barnabas bench kafka",
+    "barnabas bench metrics",
     "barnabas bench moves",
     "barnabas bench registry",
     "barnabas bench scale",

@@ -155,6 +155,7 @@ def test_three_brokers_explains_every_option_with_its_default() -> None:
     given = re.sub(r"^# (?=[a-z_.]+ = )", "", text, flags=re.MULTILINE)
     given = given.replace('data = "/var/lib/barnabas/node-1"\n', "").replace('rack = "a"\n', "")
     given = given.replace('advertised = "broker-1.example.com:9092"\n', "")
+    given = given.replace('metrics = "127.0.0.1:9644"\n', "")
     given = given.replace('workload = { topic = "orders", rate = 100 }\n', "")
     config = parse(given)
     options = {
