@@ -11,6 +11,7 @@ from barnabas.actors.messages.describe_cluster import PartitionDescription, Topi
 from barnabas.cli import topics
 from barnabas.cli.chaos.targets import parse, resolve
 from barnabas.cli.main import main
+from barnabas.cli.topic_sizes import Extent
 from barnabas.cluster.config.loading import local
 from barnabas.cluster.config.overrides import for_chaos
 from barnabas.cluster.directory.layout import ClusterRefused
@@ -104,6 +105,7 @@ def test_commands_leave_a_node_of_another_machine_alone(tmp_path, capsys):
 
 def test_a_restart_is_advised_only_for_a_replica_that_stays_offline(capsys):
     """After a full disk or a damaged partition.metadata the broker opens its replica by itself."""
-    topics._show(TopicDescription("id", "orders", {}, [PartitionDescription(0, [1, 2], [1], [], 1, 0, 0, offline=[2])]))
+    partition = PartitionDescription(0, [1, 2], [1], [], 1, 0, 0, offline=[2])
+    topics._show(TopicDescription("id", "orders", {}, [partition]), {("orders", 0): Extent()})
     told = " ".join(capsys.readouterr().out.split())
     assert "ReplicaOffline says why. Remove the cause; restart node 2 only if the replica stays offline." in told

@@ -94,7 +94,7 @@ SOME = consumed(BULK)
 def test_every_message_says_who_may_send_it() -> None:
     silent = [kind.__name__ for kind in all_messages() if "sent_by" not in vars(kind)]
     admin = ["AdminQuery", "AdminRequest", "MetadataAnswer", "MetadataQuery", "QueryAnswer"]
-    assert silent == sorted([*admin, "GroupReply", "GroupRequest"]), "only base classes need not"
+    assert silent == sorted([*admin, "GroupReply", "GroupRequest", "TransactionRequest"]), "only base classes need not"
 
 
 @pytest.mark.parametrize("kind", [kind for kind in wire_messages() if issubclass(kind, AdminRequest | AdminQuery)])
