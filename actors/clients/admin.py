@@ -203,9 +203,7 @@ class AdminActor(Actor):
                 self._lookups.ask(message, ctx)
             case AskCoordinator() | AskAllCoordinators():
                 self._groups.ask(message, ctx)
-            case GroupReply():
-                self._groups.on_reply(message, ctx)
-            case TransactionAnswer():
+            case GroupReply() | TransactionAnswer():
                 self._groups.on_reply(message, ctx)
             case GroupsListed() | TransactionsListed():
                 self._groups.on_listed(sender, message, ctx)

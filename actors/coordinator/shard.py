@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Callable
 
 from ..errors import ErrorCode
 from ..kernel import Context, Event, Millis
@@ -18,6 +19,13 @@ class Shard(ABC):
     def __init__(self, term: TermBegan, state: StateMachine) -> None:
         self.log = CoordinatorRuntime(term, state)
         self.unreadable = ""  # why its records cannot be read; empty if they can
+
+    def when_writable(self, action: Callable[[Context], None], ctx: Context) -> None:
+        """Run `action` as soon as no decision is being written, so that it sees the latest state."""
+        if self.log.writing:
+            self.log.when_writable(action)
+        else:
+            action(ctx)
 
     def committed(self, hw: int, leased: bool, ctx: Context) -> None:
         """The high watermark has moved: send the answers that waited for it, if this broker still has its lease."""

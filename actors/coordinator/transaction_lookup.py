@@ -1,4 +1,4 @@
-"""Finds the transaction coordinator of a producer id.
+"""Finds the coordinators and leaders that take part in a transaction.
 
 A producer id names its partition of `__transaction_state`. So a leader that knows only the producer id of an open
 transaction can find its coordinator. The rest of the id is random: a counter in the log would give an id out again
@@ -12,9 +12,10 @@ from random import Random
 
 from ...storage.records.markers import TRANSACTIONAL_IDS
 from ..kernel import Address, address
+from ..messages.coordinators import CoordinatorKind
 from ..messages.envelope import Partition
 from ..metadata.image import MetadataImage
-from ..metadata.internal_topics import TRANSACTIONS
+from ..metadata.internal_topics import TRANSACTIONS, partition_of, topic_of
 
 
 def new_producer_id(index: int, partitions: int, taken: Container[int], random: Random) -> int:
@@ -35,6 +36,15 @@ def coordinator_of(producer_id: int, image: MetadataImage) -> Address | None:
     if topic is None:
         return None
     return leader_address(Partition(topic.id, index_of_producer(producer_id, topic.partitions)), "transactions", image)
+
+
+def coordinator_of_key(kind: CoordinatorKind, key: str, image: MetadataImage) -> Address | None:
+    """Return the coordinator of a group or of a transactional id; None if it has none now."""
+    internal = topic_of(kind)
+    topic = image.topic(internal.name)
+    if topic is None:
+        return None
+    return leader_address(Partition(topic.id, partition_of(key, topic.partitions)), internal.actor, image)
 
 
 def leader_address(partition: Partition, actor: str, image: MetadataImage) -> Address | None:

@@ -241,12 +241,6 @@ class GroupCoordinatorShard(Shard):
 
     # --- Writing, see `CoordinatorShard` ---
 
-    def when_writable(self, action: Callable[[Context], None], ctx: Context) -> None:
-        if self.log.writing:
-            self.log.when_writable(action)
-        else:
-            action(ctx)
-
     @property
     def groups_to_recheck(self) -> set[str]:
         """The groups whose topics must be checked again."""

@@ -21,10 +21,11 @@ from typing import NamedTuple, Protocol
 
 from ..coordinator.deadlines import Deadlines
 from ..coordinator.runtime import CoordinatorRuntime
-from ..coordinator.transaction_lookup import coordinator_of, leader_address
+from ..coordinator.transaction_lookup import coordinator_of, coordinator_of_key
 from ..errors import ErrorCode
 from ..events.groups import TransactionalOffsetsDropped
 from ..kernel import Address, Context, Millis
+from ..messages.coordinators import CoordinatorKind
 from ..messages.envelope import Partition
 from ..messages.offsets import CommitOffsets, OffsetsCommitted
 from ..messages.transactions import (
@@ -36,7 +37,7 @@ from ..messages.transactions import (
     VerifyTransaction,
 )
 from ..metadata.image import MetadataImage
-from ..metadata.internal_topics import MAX_CHANGE_BYTES, TRANSACTIONS, partition_of
+from ..metadata.internal_topics import MAX_CHANGE_BYTES
 from .classic_checks import check_generation, member_of
 from .classic_group_requests import ClassicGroupRequests
 from .coordinator_result import CoordinatorResult, CoordinatorShard, GroupRequestRefused, refusal
@@ -108,11 +109,8 @@ class TransactionalOffsets:
         _check_level(ctx)
         if not request.transactional_id:
             raise GroupRequestRefused(ErrorCode.INVALID_REQUEST, "The commit needs a transactional id.")
-        image, producer = self._image(), (request.group, request.producer_id)
-        topic, coordinator = image.topic(TRANSACTIONS), None
-        if topic is not None:
-            partition = Partition(topic.id, partition_of(request.transactional_id, topic.partitions))
-            coordinator = leader_address(partition, "transactions", image)
+        producer = (request.group, request.producer_id)
+        coordinator = coordinator_of_key(CoordinatorKind.TRANSACTION, request.transactional_id, self._image())
         if coordinator is None:
             raise GroupRequestRefused(ErrorCode.COORDINATOR_NOT_AVAILABLE, "The transaction has no coordinator now.")
         earlier = self._verifying.get(producer)

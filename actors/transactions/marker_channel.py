@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..coordinator.deadlines import Deadlines
-from ..coordinator.transaction_lookup import leader_address
+from ..coordinator.transaction_lookup import coordinator_of_key, leader_address
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Millis, address, node_of
 from ..messages.coordinators import CoordinatorKind, FindCoordinator
@@ -11,7 +11,7 @@ from ..messages.envelope import Partition
 from ..messages.produce import Produced
 from ..messages.transactions import EndOffsets, OffsetsEnded, TransactionState, WriteMarkers
 from ..metadata.image import MetadataImage
-from ..metadata.internal_topics import GROUP_OFFSETS, partition_of
+from ..metadata.internal_topics import GROUP_OFFSETS
 from .records import Transaction
 from .state import Participants
 
@@ -107,8 +107,6 @@ class MarkerChannel:
 
 def _group_coordinator(group: str, image: MetadataImage, ctx: Context) -> Address | None:
     """Return the coordinator of a group. If no group has had one yet, have the broker create their topic."""
-    topic = image.topic(GROUP_OFFSETS)
-    if topic is None:
+    if image.topic(GROUP_OFFSETS) is None:
         ctx.send(address(node_of(ctx.me), "broker"), FindCoordinator(0, CoordinatorKind.GROUP, []))
-        return None
-    return leader_address(Partition(topic.id, partition_of(group, topic.partitions)), "groups", image)
+    return coordinator_of_key(CoordinatorKind.GROUP, group, image)

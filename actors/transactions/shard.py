@@ -90,7 +90,7 @@ class TransactionShard(Shard):
             reason = "Too many requests wait at this coordinator: try again."
             ctx.send(sender, TransactionAnswer(request.id, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, reason))
         else:
-            self._in_turn(partial(self._serve, sender, request), ctx)
+            self.when_writable(partial(self._serve, sender, request), ctx)
 
     def markers_answered(self, answer: Produced | OffsetsEnded, ctx: Context) -> None:
         self._complete(self._markers.answered(answer), ctx)
@@ -109,7 +109,7 @@ class TransactionShard(Shard):
             elif change.kind == "thaw" and one.state is TransactionState.ONGOING:
                 self._deadlines.set(name, Millis(ctx.now + one.timeout_ms))
         for name in self._deadlines.due(ctx.now):
-            self._in_turn(partial(self._overdue, name, change.kind == "freeze"), ctx)
+            self.when_writable(partial(self._overdue, name, change.kind == "freeze"), ctx)
 
     def next_deadline(self) -> Millis | None:
         found = (self.log.next_timeout, self._deadlines.next(), self._held_until.next(), self._markers.retries.next())
@@ -123,7 +123,7 @@ class TransactionShard(Shard):
         if late:  # a commit may have queued up while the process was paused
             return
         for name in self._deadlines.due(ctx.now):
-            self._in_turn(partial(self._overdue, name, ctx.time.frozen), ctx)
+            self.when_writable(partial(self._overdue, name, ctx.time.frozen), ctx)
 
     def drop(self, reason: str, ctx: Context) -> int:
         held = self._held_count
@@ -132,12 +132,6 @@ class TransactionShard(Shard):
         return held + super().drop(reason, ctx)
 
     # --- Deciding ---
-
-    def _in_turn(self, action: Callable[[Context], None], ctx: Context) -> None:
-        if self.log.writing:
-            self.log.when_writable(action)
-        else:
-            action(ctx)
 
     def _decider(self, name: str, ctx: Context) -> Decider:
         taken = self.transactions.id_of_producer
@@ -246,7 +240,7 @@ class TransactionShard(Shard):
 
     def _complete(self, names: Iterable[str], ctx: Context) -> None:
         for name in names:
-            self._in_turn(partial(self._write_completion, name), ctx)
+            self.when_writable(partial(self._write_completion, name), ctx)
 
     def _write_completion(self, name: str, ctx: Context) -> None:
         def done(refusal: str, ctx: Context) -> None:
@@ -255,7 +249,7 @@ class TransactionShard(Shard):
                 return
             self.ending -= 1
             for sender, request in self._release(name):
-                self._in_turn(partial(self._serve, sender, request), ctx)
+                self.when_writable(partial(self._serve, sender, request), ctx)
 
         self._write(self._decider(name, ctx).complete(self.transactions.by_id[name]), done, ctx)
 

@@ -527,7 +527,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
         Change(
             "actors.transactions.marker_channel",
             "request = ctx.random.getrandbits(62 - _GROUP_BITS) << _GROUP_BITS",
-            "request = partition_of(name, 1 << 30) << _GROUP_BITS",
+            "from ..metadata.internal_topics import partition_of; request = partition_of(name, 1 << 30) << _GROUP_BITS",
         ),
     ),
     "markers-lost-in-failover": (
