@@ -11,13 +11,12 @@ from ...actors.clients.admin import AdminActor, RecordsRemoved
 from ...actors.clients.commands import (
     AlterCluster,
     DescribeCluster,
-    Failure,
     QueryBroker,
     RemoveRecords,
 )
 from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.errors import ErrorCode
-from ...actors.kernel import Incarnation, Message
+from ...actors.kernel import Incarnation
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import (
     MAX_PER_REQUEST,
@@ -50,9 +49,9 @@ from ...actors.messages.describe_cluster import Described, TopicDescription
 from ...actors.messages.envelope import Partition, TopicId
 from ..access import AccessFile, Bootstrap, chosen_access
 from ..arguments import ConfigValue, config_texts
-from ..errors import Refused, UnknownTopic, error_of
+from ..errors import Refused, UnknownTopic
 from ..runtime import Runtime, endpoints
-from .core import ClientCore, PendingRequest, Reply, Steps
+from .core import ClientCore, PendingRequest, Reply, ReplyCallbacks, Steps, no_result
 from .fork_guard import ForkGuard
 
 NO_ID = 0
@@ -70,19 +69,11 @@ class _Request(Protocol[A_co]):
     def answer_type(self) -> type[A_co]: ...
 
 
-class _ReplyCallbacks:
-    """Receives responses on the I/O thread, and passes them to the waiting callers."""
+class _AdminCallbacks(ReplyCallbacks):
+    """Also receives the end of the admin actor."""
 
     def __init__(self) -> None:
         self.end = Reply()  # set when the client has closed
-
-    def answered(self, token: object, answer: Message) -> None:
-        assert isinstance(token, Reply)
-        token.set(answer)
-
-    def failed(self, token: object, failure: Failure) -> None:
-        assert isinstance(token, Reply)
-        token.set(error=error_of(failure))
 
     def closed(self) -> None:
         self.end.set()
@@ -98,7 +89,7 @@ class AdminCore(ClientCore):
     ) -> None:
         access = chosen_access(bootstrap, access)
         places = endpoints(access.bootstrap)
-        callbacks = _ReplyCallbacks()
+        callbacks = _AdminCallbacks()
         self._open(
             ForkGuard("admin client"),
             access,
@@ -275,7 +266,3 @@ def _reader(answer_type: type[A], read: Callable[[A], T]) -> Callable[[object], 
         return read(answer)
 
     return checked_read
-
-
-def no_result(answer: object) -> None:
-    """Read an answer that only says that the request has succeeded."""

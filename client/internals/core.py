@@ -13,10 +13,10 @@ from contextlib import suppress
 from typing import Any, Generic, TypeVar
 from weakref import ref
 
-from ...actors.clients.commands import Close
+from ...actors.clients.commands import Close, Failure
 from ...actors.kernel import Actor, Message
 from ..access import Access
-from ..errors import BarnabasError, OperationTimeout, UnknownOutcome
+from ..errors import BarnabasError, OperationTimeout, UnknownOutcome, error_of
 from ..runtime import Runtime, new_runtime
 from .fork_guard import ForkGuard
 
@@ -64,6 +64,22 @@ class Reply:
         """Return the result, or raise its error. The result must have arrived."""
         assert self._future.done(), "the caller waits for the reply before it reads the result"
         return self._future.result()
+
+
+class ReplyCallbacks:
+    """Receives responses on the I/O thread, and passes them to the waiting callers."""
+
+    def answered(self, token: object, answer: Message) -> None:
+        assert isinstance(token, Reply)
+        token.set(answer)
+
+    def failed(self, token: object, failure: Failure) -> None:
+        assert isinstance(token, Reply)
+        token.set(error=error_of(failure))
+
+
+def no_result(answer: object) -> None:
+    """Read an answer that only says that the request has succeeded."""
 
 
 class PendingRequest(Generic[T]):

@@ -22,10 +22,10 @@ from ..arguments import Time, as_bytes, as_pair, as_text, is_collection, millise
 from ..delivery import DeliveryCallbacks, FailedRecord, OnError, SendFuture
 from ..errors import BarnabasError, BufferFull
 from ..runtime import Runtime, endpoints
-from .core import ClientCore, Reply
+from .core import ClientCore, Reply, ReplyCallbacks
 from .fork_guard import ForkGuard
 from .send_buffer import NO_ROOM, WAKE, SendBuffer
-from .transaction_core import TransactionResults, no_transaction
+from .transaction_core import no_transaction
 
 Headers = Sequence[tuple[str, bytes | None]] | Mapping[str, bytes | None]
 
@@ -121,7 +121,7 @@ class ProducerCore(ClientCore):
             from ...actors.clients.transactional_producer import TransactionalProducerActor
 
             send_buffer.refuse(no_transaction)
-            make = partial(TransactionalProducerActor, places, outcomes, TransactionResults(), settings)
+            make = partial(TransactionalProducerActor, places, outcomes, ReplyCallbacks(), settings)
         self._open(guard, access, runtime, outcomes.end, make)
 
     def _intercepted_by(self, on_error: OnError) -> OnError:

@@ -26,8 +26,8 @@ from ...actors.messages.security import (
 )
 from ..acls import operation_named, principal_of, resources_named
 from ..arguments import WrongValue
-from .admin_core import NO_CLIENT, NO_ID, AdminCore, no_result
-from .core import PendingRequest
+from .admin_core import NO_CLIENT, NO_ID, AdminCore
+from .core import PendingRequest, no_result
 
 ITERATIONS = 8_192  # twice Kafka's least
 SALT_BYTES = 24

@@ -19,8 +19,8 @@ from ..arguments import WrongValue
 from ..errors import Refused
 from ..fetch_buffer import TopicPartition
 from ..group_admin import names_of
-from .admin_core import NO_ID, AdminCore, no_result
-from .core import Steps
+from .admin_core import NO_ID, AdminCore
+from .core import Steps, no_result
 
 T = TypeVar("T")
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from ...actors.clients.commands import AskCoordinator, BeginTransaction, Failure, FinishTransaction, Why
 from ...actors.errors import ErrorCode
-from ...actors.kernel import Message
 from ...actors.messages.offsets import NewOffset, OffsetsCommitted
 from ...actors.messages.transactions import CommitOffsetsInTransaction
 from ...transport.clock import monotonic
@@ -22,23 +21,11 @@ from ..errors import (
     UnknownOutcome,
     error_of,
 )
-from .core import Reply, Steps
+from .core import Steps, no_result
 
 if TYPE_CHECKING:
     from .producer_core import ProducerCore
     from .rebalance_handling import ReadPositions, RebalanceHandling
-
-
-class TransactionResults:
-    """Receives the results of the actor's commands on the I/O thread."""
-
-    def answered(self, token: object, answer: Message) -> None:
-        assert isinstance(token, Reply)
-        token.set(answer)
-
-    def failed(self, token: object, failure: Failure) -> None:
-        assert isinstance(token, Reply)
-        token.set(error=error_of(failure))
 
 
 def no_transaction() -> BarnabasError:
@@ -65,7 +52,7 @@ class TransactionCore:
         self._entered = True
         try:
             ms = int(self._timeout * 1000)
-            yield from core._ask(lambda reply: BeginTransaction(reply, ms), self._timeout, _nothing)
+            yield from core._ask(lambda reply: BeginTransaction(reply, ms), self._timeout, no_result)
         except BaseException:
             core._in_transaction.release()
             raise
@@ -121,7 +108,7 @@ class TransactionCore:
         core, ms = self._core, self._left_ms
         core._guard.check()
         core._runtime.tell(core._wake)
-        yield from core._ask(lambda reply: FinishTransaction(reply, commit, ms), self._left, _nothing)
+        yield from core._ask(lambda reply: FinishTransaction(reply, commit, ms), self._left, no_result)
 
     def _send_offsets(self, consumer: RebalanceHandling, positions: ReadPositions) -> Steps[None]:
         """The member's epoch may rise while the request travels. Then it is sent again, if the partitions are still the
@@ -156,10 +143,6 @@ class TransactionCore:
     @property
     def _left_ms(self) -> int:
         return int(self._left * 1000)
-
-
-def _nothing(answer: object) -> None:
-    """The command has no result."""
 
 
 def _all_taken(answer: object) -> None:
