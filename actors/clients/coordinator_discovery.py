@@ -39,7 +39,7 @@ class CoordinatorDiscovery:
         self._asked_at = Millis(0)
 
     def start(self, ctx: Context) -> None:
-        """Start following the topic that stores the state of groups."""
+        """Start following the topic that stores the state of its coordinator."""
         self._leadership.want(self._topic.name, ctx)
 
     @property

@@ -3,7 +3,7 @@
     2                    node 2                          controller         the node of the active controller
     leader:orders/0      the leader of the partition     follower:orders/0  an in-sync follower
     replica:orders/0     any replica except the leader   broker             a node without a controller
-    coordinator:billing  the coordinator of the group         transaction:pay-1  the coordinator of the transactional id
+    coordinator:billing  the coordinator of the group    transaction:pay-1  the coordinator of the transactional id
     producer, consumer   one of the cluster file         registry           the schema registry
     random               any running broker or controller
 

@@ -153,9 +153,8 @@ class ClusterModel:
         # figures of partitions that no description has listed yet
         self._early: dict[Partition, dict[int, ReplicaMeasure]] = {}
         self._active: dict[Partition, None] = {}  # partitions with traffic in the stored history
-        self._held: dict[
-            Partition, tuple[int, int]
-        ] = {}  # a last stable offset below the high watermark, and since when
+        # A last stable offset below the high watermark, and since when.
+        self._held: dict[Partition, tuple[int, int]] = {}
         self._order: list[PartitionView] | None = []  # None: must be sorted again
         self._troubles = dict.fromkeys((False, True), Trouble(0, 0, 0))  # without and with internal topics
         self._leaders: Counter[int] = Counter()

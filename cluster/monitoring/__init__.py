@@ -1,1 +1,1 @@
-"""What a node tells a monitoring system: metrics, health checks, and log lines in JSON."""
+"""A node gives a monitoring system metrics, health checks, and log lines in JSON."""
