@@ -177,9 +177,10 @@ class ReplayProducers(msgspec.Struct, frozen=True):
             for path, base, end, size in self.segments:
                 if not offset < end <= self.limit:
                     continue
+                batches = walk(reader, path, position=0, expected=base, stop=size, crc_from=offset, compacted=True)
                 states.replay(
                     (header, read_marker(reader, path, at, header))
-                    for at, header in walk(reader, path, position=0, expected=base, stop=size, compacted=True)
+                    for at, header in batches
                     if header.base_offset >= offset
                 )
         except BadBatch as bad:

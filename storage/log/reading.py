@@ -171,7 +171,7 @@ class LogReader:
         return CorruptLog(offset, f"{self._chain.directory}, offset {offset}: {sentence}")
 
     def batches_from(self, offset: int) -> Iterator[BatchHeader]:
-        """Yield the batch headers from the batch that contains `offset`, for a replay. Raises CorruptLog."""
+        """Yield the batch headers from the batch that contains `offset`. Raises CorruptLog."""
         for segment in self._chain.segments[max(0, bisect_right(self._chain.bases, offset) - 1) :]:
             if segment.end <= offset or not segment.size:
                 continue
@@ -180,12 +180,12 @@ class LogReader:
                     yield header
 
     def replay(self, offset: int, end: int) -> Iterator[tuple[BatchHeader, Marker | None]]:
-        """Like `batches_from`, but only below `end`, and with the content of each transaction marker."""
+        """Like `batches_from`, but only below `end`, with checked CRCs and the content of each transaction marker."""
         chain = self._chain
         for segment in chain.segments[max(0, bisect_right(chain.bases, offset) - 1) :]:
             if segment.end <= offset or not segment.size:
                 continue
-            for position, header in self.walk(segment, offset):
+            for position, header in self.walk(segment, offset, crc_from=offset):
                 if header.base_offset >= end:
                     return
                 if header.last_offset < offset:
@@ -196,7 +196,7 @@ class LogReader:
                     raise self.corrupt(bad.offset, bad.sentence) from None
                 yield header, marker
 
-    def walk(self, segment: Segment, offset: int) -> Iterator[tuple[int, BatchHeader]]:
+    def walk(self, segment: Segment, offset: int, crc_from: int | None = None) -> Iterator[tuple[int, BatchHeader]]:
         position, expected = self._find(segment, offset)
         compacted = self._chain.compacted
         try:
@@ -206,6 +206,7 @@ class LogReader:
                 position=position,
                 expected=expected,
                 stop=segment.size,
+                crc_from=crc_from,
                 compacted=compacted,
             )
         except BadBatch as bad:

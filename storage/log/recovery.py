@@ -8,10 +8,10 @@ Below the recovery point all records were once durable. So the meaning of an inv
   the broker serves nothing from this log. It quarantines the replica and copies the log again from the leader.
   `Recovered.corrupt` has the reason.
 
-Above the recovery point recovery reads whole batches and checks the CRC. Below, it reads only headers, beginning at the
-newest usable producer snapshot. A snapshot is usable if it is *below* the recovery point (or at it after a clean
-shutdown), because then the records before it are durable too. Of the sealed segments before that snapshot, only the
-first and the last batches are checked. Snapshots, epoch entries and index entries from above the recovery point may
+Recovery reads whole batches and checks their CRC from the newest usable producer snapshot on: a damaged header would
+give a producer a wrong epoch or sequence. A snapshot is usable if it is *below* the recovery point (or at it after a
+clean shutdown), because then the records before it are durable too. Of the sealed segments before that snapshot, only
+the first and the last batches are checked. Snapshots, epoch entries and index entries from above the recovery point may
 belong to records that a truncation has removed, so they are ignored. A snapshot is also unusable if the index of
 aborts lacks an abort below it (`abort_index`).
 
@@ -350,7 +350,7 @@ class _Recovery:
 
     def _walk(self, segment: Segment, size: int, walk_from: int) -> bool:
         """Read the batches of a segment from `walk_from` on. Returns False if the segment ends with a torn tail."""
-        crc_from = 0 if self.job.thorough or self.job.recovery_point is None else self.known
+        crc_from = min(self.replayed, self.known)
         position, expected = 0, segment.base
         try:
             if walk_from > segment.base:

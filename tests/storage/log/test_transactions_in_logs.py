@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from barnabas.actors.broker.cleaner import cleanable_to
 from barnabas.storage.log.abort_index import ABORTS, Abort, AbortIndex
-from barnabas.storage.log.log import Log
+from barnabas.storage.log.log import CorruptLog, Log
 from barnabas.storage.log.producer_state import ProducerStates, SequenceCheck
 from barnabas.storage.log.recovery import RecoverLog
 from barnabas.storage.log.segment import snapshot_path
@@ -322,3 +322,22 @@ def test_replicas_differ_if_one_has_committed_what_the_other_has_aborted() -> No
         replicas[str(commit)] = keeper.disk
     [finding] = compare_replicas(replicas, NAME, 2)
     assert "key b'a'" in finding.sentence
+
+
+@pytest.mark.parametrize("byte", [22, 43, 50, 52, 56], ids=["flags", "id high", "id low", "epoch", "sequence"])
+@pytest.mark.parametrize("replay", ["recovery", "truncation", "compaction"])
+def test_no_state_of_a_producer_comes_from_a_damaged_header(replay: str, byte: int) -> None:
+    """The producer would be fenced, or its next batch would be out of order."""
+    keeper = Keeper()
+    write(keeper.log, ANN, "a")
+    log = sealed(keeper).log
+    keeper.disk.corrupt(snapshot_path(NAME, log.end), 0, 0)
+    keeper.disk.corrupt(log.segments[0].path, byte, 7 if byte == 43 else 4)
+    if replay == "recovery":
+        assert "CRC" in RecoverLog(NAME, recovery_point=keeper.point).run(keeper.disk).corrupt
+    elif replay == "truncation":
+        with pytest.raises(CorruptLog, match="CRC"):
+            log.truncate_to(1)
+    else:
+        cleaning = keeper.begin()
+        assert "CRC" in cleaning.job().run(keeper.disk).damage
