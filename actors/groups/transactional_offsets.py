@@ -141,7 +141,8 @@ class TransactionalOffsets:
         if answer.error is not ErrorCode.NONE:
             raise GroupRequestRefused(_for_client(answer.error), answer.reason)
         if answer.number <= self._shard.states.ended.get((request.group, request.producer_id), -1):
-            raise GroupRequestRefused(ErrorCode.INVALID_TXN_STATE, "The transaction has ended.")
+            # Clients take INVALID_TXN_STATE as fatal. The next attempt gets the real cause, such as a timeout.
+            raise GroupRequestRefused(ErrorCode.COORDINATOR_NOT_AVAILABLE, "The transaction has just ended: try again.")
         group = self._shard.groups.get(request.group) or Group(request.group)
         self._shard.check_room(group)
         self._check_member(group, request)

@@ -126,15 +126,16 @@ def test_a_late_end_leaves_the_next_transaction_alone(scene):
     assert (scene.offset(), scene.stable()) == (7, UNSTABLE)
     scene.finish(2, commit=False)
     scene.finish(1)
-    assert scene.stable() == 7 and scene.add(9, number=2) is ErrorCode.INVALID_TXN_STATE
+    assert scene.stable() == 7 and scene.add(9, number=2) is ErrorCode.COORDINATOR_NOT_AVAILABLE
 
 
 @pytest.mark.parametrize("fails_over", [False, True])
 def test_a_verification_is_void_after_the_end_of_its_transaction(scene, fails_over):
+    """An abort by a timeout or a person can overtake the consent. Clients would stop after INVALID_TXN_STATE."""
     scene.finish(commit=False)
     if fails_over:
         scene.begin()
-    assert scene.add(7) is ErrorCode.INVALID_TXN_STATE and "g" not in scene.shard.groups
+    assert scene.add(7) is ErrorCode.COORDINATOR_NOT_AVAILABLE and "g" not in scene.shard.groups
 
 
 def test_an_ended_number_outlives_its_group_and_then_expires(scene):
