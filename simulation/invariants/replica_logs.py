@@ -72,6 +72,11 @@ class History(msgspec.Struct):
         if below:
             self.anchors.setdefault(start, max(below)[1])
 
+    def commit(self, line: Line) -> None:
+        self.ends[line.end] = line.chain
+        self.committed[line.base] = line
+        self.order.append(line)
+
     def newest(self) -> tuple[int, int]:
         """Return the end of the committed records, and the chain at this offset."""
         if not self.ends:
@@ -186,6 +191,7 @@ class ReplicaLogsChecker(Checker):
             self.premise("DURABLE")
         if copy.blind and log.start > copy.mirror.end:
             history.anchor_at(log.start)
+            self._committed_unseen(copy.partition, log.start, history)
         changed = copy.mirror.update(self._logical(copy, log, history))
         copy.added = changed.added
         if changed.cut is not None:
@@ -216,6 +222,14 @@ class ReplicaLogsChecker(Checker):
         if (copy.moved[1] > copy.moved[0] or copy.fresh) and not self._excused(host, copy):
             whole = leading is not None and not (copy.fresh and host.name in self.oracle.lossy)
             self._committed(copy, history, changed.gone if whole else ())
+
+    def _committed_unseen(self, partition: Partition, start: int, history: History) -> None:
+        """An unreadable leader has committed and deleted the records below `start`. Learn them from a follower."""
+        for (_, of), other in self.copies.items():
+            if of == partition and other.mirror.chain_below(start) == history.anchors.get(start, -1):
+                for line in other.mirror.lines:
+                    if history.newest()[0] < line.end <= start:
+                        history.commit(line)
 
     def _excused(self, host: Host, copy: ReplicaLog) -> bool:
         """Return whether this log was just read from a damaged disk, by a broker outside the ISR."""
@@ -334,9 +348,7 @@ class ReplicaLogsChecker(Checker):
                 if copy.leading is None and self.seen(copy.partition):
                     what = f"{_at(copy)} follows and has {hw} committed"
                     self.violated("P3", f"{what}, but no leader has more than {history.true_hw}")
-                history.ends[line.end] = line.chain
-                history.committed[line.base] = line
-                history.order.append(line)
+                history.commit(line)
         history.true_hw = max(history.true_hw, hw)
 
 
