@@ -6,7 +6,9 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, get_args
 
+from ...actors.errors import ErrorCode
 from ...client import Admin
+from ...client.errors import Refused
 from ...client.user_text import expand_home
 from ...transport.tls_context import certificates_in, leads_to_root
 from ..config.listeners import preferred_mechanism
@@ -161,12 +163,15 @@ def _password(
     if user == FIRST_USER and formatted.config.cluster.secure:
         return read_secret(SecretFiles(formatted.directory).password) if given is None else given
     known = passwords.get(user) if given is None else given
-    if any(each.name == user for each in admin().list_users()):
-        if known is None:
-            raise ClusterRefused(f"the user {user!r} exists, and its password is not known here: give `password=`.")
-        return known
-    password = os.urandom(16).hex() if known is None else known
-    admin().create_user(user, password)
-    passwords[user] = password
-    await_user(admin(), user)
-    return password
+    if not any(each.name == user for each in admin().list_users()):
+        password = os.urandom(16).hex() if known is None else known
+        try:
+            admin().create_user(user, password)
+            known = passwords[user] = password
+        except Refused as refused:
+            if refused.code is not ErrorCode.DUPLICATE_RESOURCE:  # else the list came from a broker that is behind
+                raise
+        await_user(admin(), user)
+    if known is None:
+        raise ClusterRefused(f"the user {user!r} exists, and its password is not known here: give `password=`.")
+    return known

@@ -2,10 +2,9 @@
 
 import pytest
 
-from barnabas import Cluster
+from barnabas import Admin, Cluster
 from barnabas.client import acls_for
 from barnabas.cluster.directory.layout import ClusterRefused
-from barnabas.cluster.launch.readiness import await_user
 from barnabas.cluster.launch.scaling import another
 from support.certificates import Authority, TokenIssuer
 from support.logins import LIBRARIES, round_trip
@@ -96,16 +95,18 @@ def test_static_users_are_known(mixed):
     assert login(mixed, mechanism="OAUTHBEARER") == ("OAUTHBEARER", None, None)
 
 
-def test_only_the_passwords_of_created_users_are_known(mixed):
+def test_only_the_passwords_of_created_users_are_known(mixed, monkeypatch):
     assert login(mixed, "new") == login(mixed, "new") != login(mixed, "new", mechanism="SCRAM-SHA-256")
     assert login(mixed, "new")[2] != login(mixed, "other")[2]
     assert login(mixed, "chosen", password="mine") == login(mixed, "chosen") == ("SCRAM-SHA-512", "chosen", "mine")
     with mixed.admin() as admin:
         admin.create_user("old", "unknown")
-        await_user(admin, "old")
     with pytest.raises(ClusterRefused, match="give `password=`"):
         login(mixed, "old")
     assert login(mixed, "old", password="unknown")[2] == "unknown"
+    monkeypatch.setattr(Admin, "list_users", lambda self: [])  # as a broker that is behind
+    with pytest.raises(ClusterRefused, match="give `password=`"):
+        login(mixed, "old")
 
 
 @pytest.mark.parametrize(
