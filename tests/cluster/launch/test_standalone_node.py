@@ -5,7 +5,7 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -114,11 +114,14 @@ def test_the_kafka_port_of_a_node_is_chosen_once_and_kept(tmp_path: Path) -> Non
     assert formatted_node(parse(text), 1).config.node(1).kafka == made.config.node(1).kafka
 
 
-def started(place: Home, node: int) -> "subprocess.Popen[str]":
-    process = place.begin(["-m", "barnabas", "node", "c.toml", "--id", str(node), "--data", f"m{node}"])
-    assert process.stdout is not None
-    assert process.stdout.readline() == f"node {node} listens; Ctrl-C stops it\n"
-    return process
+@contextmanager
+def started(place: Home, node: int) -> Iterator["subprocess.Popen[str]"]:
+    with place.begin(["-m", "barnabas", "node", "c.toml", "--id", str(node), "--data", f"m{node}"]) as process:
+        try:
+            assert (process.stdout.readline() or process.stderr.read()) == f"node {node} listens; Ctrl-C stops it\n"
+            yield process
+        finally:
+            process.kill()
 
 
 def test_three_nodes_that_were_formatted_apart_are_a_cluster(place: Home) -> None:
@@ -133,7 +136,6 @@ def test_three_nodes_that_were_formatted_apart_are_a_cluster(place: Home) -> Non
     bootstrap = ",".join(node.address.removeprefix("tcp://") for node in parse(text).nodes)
     with ExitStack() as stack:
         nodes = {node: stack.enter_context(started(place, node)) for node in (1, 2, 3)}
-        stack.callback(lambda: [process.kill() for process in nodes.values()])
         with Admin(bootstrap) as admin, Producer(bootstrap) as producer:
             # the broker listens before it has registered
             assert eventually(lambda: len(admin.describe_cluster().brokers) == 3)

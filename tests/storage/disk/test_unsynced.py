@@ -43,24 +43,32 @@ def test_a_change_of_one_directory_does_not_look_at_the_others(change: str) -> N
         assert (len(unsynced.files), len(unsynced.lazy_files)) == (4, 2)
 
 
+def can_be_a_file(path: str, stored: set[str]) -> bool:
+    """No disk has a name both as a file and as a directory."""
+    return not any(inside(path, known) or inside(known, path) for known in stored - {path})
+
+
 @settings(max_examples=200)
 @given(st.lists(st.tuples(st.sampled_from(STEPS), PATHS, PATHS), max_size=25))
 def test_what_is_dirty_is_what_was_written_under_the_name_that_it_has_now(steps: list[tuple[str, str, str]]) -> None:
-    unsynced, files = Unsynced(), set[str]()
+    unsynced, files, stored = Unsynced(), set[str](), set[str]()
     for step, path, other in steps:
         if step in ("file", "lazy"):
-            unsynced.file(path, lazy=step == "lazy")
-            files.add(path)
+            if can_be_a_file(path, stored):
+                unsynced.file(path, lazy=step == "lazy")
+                files.add(path)
+                stored.add(path)
         elif step == "forget":
             unsynced.forget(path)
+            stored = {known for known in stored if not inside(known, path)}
             files = {known for known in files if not inside(known, path)}
         elif step == "flush":
             unsynced.ask("")
             unsynced.drain()
             files.clear()
-        elif not any(inside(known, other) for known in files) and not inside(other, path):
+        elif other not in stored and can_be_a_file(other, stored) and not inside(other, path):
             unsynced.move(path, other)
-            files = {moved(known, path, other) for known in files}
+            files, stored = ({moved(known, path, other) for known in each} for each in (files, stored))
         assert {*unsynced.files, *unsynced.lazy_files} == files
     unsynced.forget("a")
     assert not any(inside(known, "a") for known in (*unsynced.files, *unsynced.directories, *unsynced.lazy_directories))
