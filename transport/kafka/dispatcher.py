@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ...actors.kernel import Incarnation, Message, Millis
 from ...actors.messages.envelope import VERSION, Envelope
+from ...actors.messages.transactions import TransactionAnswer
 from .api_keys import API_VERSIONS, APIS
 from .apis.versions import unsupported_version
 from .codec import Header, UnknownApi, read_header, read_request
@@ -96,7 +97,8 @@ class Dispatcher:
         number = int(envelope.to)
         for context in connection.exchanges:
             if context.number == number:
-                if type(context) is ShortProduce:
+                # The markers follow the end of a transaction in the same turn, and its producer need not wait for them.
+                if type(context) is ShortProduce or type(envelope.body) is TransactionAnswer:
                     self._resume(connection, context, envelope.body)
                     if not connection.exchanges:  # no other response could share the write
                         self._connections.replying.pop(connection, None)
