@@ -23,6 +23,7 @@ from .common.arguments import (
 from .common.cluster_options import add_cluster_options, is_shipped, named_config, with_options
 from .common.daemon import detach, fork_supervisor, outlive_the_reader
 from .common.ending_signals import interrupt_on_ending_signals
+from .common.few_replicas import few_replicas, possible_replicas, some
 from .common.majority import broker_state, lost_since, warn_if_lost
 
 if TYPE_CHECKING:
@@ -387,6 +388,8 @@ def run_describe(arguments: argparse.Namespace) -> int:
         description = admin.describe_cluster(timeout=10.0)
         lost = warn_if_lost(description)
         full = _full(admin, [broker.broker for broker in description.brokers if not broker.fenced and not lost])
+        possible = 0 if lost else possible_replicas(description)
+        few = few_replicas(admin, description, possible, 10.0).by_accident
     name = None if elsewhere(arguments) else running(arguments).config.cluster.name  # brokers do not tell it
     if arguments.json:
         as_json(
@@ -413,6 +416,7 @@ def run_describe(arguments: argparse.Namespace) -> int:
                 ],
                 "topics": sorted(topic.name for topic in description.topics),
                 "no_majority_since": lost_since(description),
+                "few_replicas": few,
             }
         )
         return int(lost)
@@ -438,6 +442,8 @@ def run_describe(arguments: argparse.Namespace) -> int:
             for broker in description.brokers
         ],
     )
+    if few:
+        print(f"{some(few)} could have {possible} replicas: `barnabas reassign replicate` adds them")
     return int(lost)
 
 

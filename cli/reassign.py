@@ -1,10 +1,11 @@
-"""`reassign plan|execute|show|cancel|throttle`: partitions move to other brokers."""
+"""`reassign plan|execute|replicate|show|cancel|throttle`: partitions move to other brokers."""
 
 import argparse
 from typing import TYPE_CHECKING
 
 from ..cluster.config.units import BYTES, amount
-from .common.arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of, seconds, whole
+from .common.arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of, positive, seconds, whole
+from .common.few_replicas import MIN_INSYNC, few_replicas, possible_replicas, some
 from .common.partition_arguments import Place, as_file, name, place, target, targets_in
 from .common.reassignment_progress import await_moves, moves, size
 
@@ -49,11 +50,32 @@ def register(commands: Commands) -> None:
         metavar="TOPIC:N=BROKER,...",
         help="move this partition to these brokers; may be repeated",
     )
-    execute.add_argument("--throttle", type=rate, metavar="RATE", help="limit in bytes per second to each broker: 20MB")
-    execute.add_argument(
-        "--no-wait", action="store_true", help="return when the moves have started; a --throttle stays set"
-    )
     execute.set_defaults(run=run_execute)
+
+    replicate = verbs.add_parser(
+        "replicate",
+        help="give topics more replicas, after the cluster has grown",
+        examples="""
+            barnabas reassign replicate                          all topics, internal ones too
+            barnabas reassign replicate --topic orders --to 5
+        """,
+        notes="It never removes a replica, and you may interrupt and repeat it. Without --topic it leaves out each\n"
+        "topic that has a min.insync.replicas of its own, and so many replicas.",
+    )
+    replicate.add_argument("--topic", action="append", metavar="TOPIC", help="only this topic; may be repeated")
+    replicate.add_argument(
+        "--to", type=positive, metavar="N", help="replicas of each partition (default: 3, or all brokers that serve)"
+    )
+    replicate.add_argument("--dry-run", action="store_true", help="show what would be copied, and change nothing")
+    replicate.set_defaults(run=run_replicate)
+
+    for verb in (execute, replicate):
+        verb.add_argument(
+            "--throttle", type=rate, metavar="RATE", help="limit in bytes per second to each broker: 20MB"
+        )
+        verb.add_argument(
+            "--no-wait", action="store_true", help="return when the moves have started; a --throttle stays set"
+        )
 
     show = verbs.add_parser(
         "show",
@@ -91,7 +113,7 @@ def register(commands: Commands) -> None:
     throttle.add_argument("rate", metavar="RATE", help="bytes per second, with kB, MB or GB; or off")
     throttle.set_defaults(run=run_throttle)
 
-    for verb in (plan, execute, show, cancel, throttle):
+    for verb in (plan, execute, replicate, show, cancel, throttle):
         add_cluster(verb)
         verb.add_argument(
             "--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of one request; default: 30"
@@ -123,8 +145,7 @@ def rate(text: str) -> int:
 
 
 def run_plan(arguments: argparse.Namespace) -> int:
-    from ..client.reassignment_plans import effect_of
-    from .common.output import as_json, numbers, table
+    from .common.output import as_json
 
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=arguments.timeout)
@@ -135,6 +156,14 @@ def run_plan(arguments: argparse.Namespace) -> int:
     if not plan:
         print("nothing would move: the replicas are spread evenly")
         return 0
+    _show_plan(description, plan)
+    return 0
+
+
+def _show_plan(description: "Described", plan: "Plan") -> None:
+    from ..client.reassignment_plans import effect_of
+    from .common.output import numbers, table
+
     now = {(topic.name, part.index): part for topic in description.topics for part in topic.partitions}
     table(
         ("PARTITION", "FROM", "TO", "COPIED TO"),
@@ -144,25 +173,31 @@ def run_plan(arguments: argparse.Namespace) -> int:
         ],
     )
     effect = effect_of(description, plan)
-    print(
-        f"{effect.moved} of {effect.replicas} replicas would be copied to another broker ({100 * effect.share:.1f} %)"
-    )
+    if sum(effect.after.values()) > effect.replicas:
+        print(f"{effect.moved} replicas would be copied, beside the present {effect.replicas}")
+    else:
+        share = f"{100 * effect.share:.1f} %"
+        print(f"{effect.moved} of {effect.replicas} replicas would be copied to another broker ({share})")
     table(
         ("BROKER", "REPLICAS NOW", "THEN"),
         [(broker, count, effect.after.get(broker, 0)) for broker, count in effect.before.items()],
     )
-    return 0
 
 
 def _planned(description: "Described", arguments: argparse.Namespace) -> "Plan":
-    from ..client.errors import UnknownTopic
     from ..client.reassignment_plans import plan_of
+
+    _check_topics(description, arguments)
+    return plan_of(description, arguments.brokers, arguments.topic)
+
+
+def _check_topics(description: "Described", arguments: argparse.Namespace) -> None:
+    from ..client.errors import UnknownTopic
 
     known = {topic.name for topic in description.topics}
     for topic in arguments.topic or ():
         if topic not in known:
             raise UnknownTopic(f"there is no topic {topic}: check its name with `barnabas topic list`")
-    return plan_of(description, arguments.brokers, arguments.topic)
 
 
 def run_execute(arguments: argparse.Namespace) -> int:
@@ -181,14 +216,55 @@ def run_execute(arguments: argparse.Namespace) -> int:
         if not plan:
             print("nothing moves: the replicas are spread evenly")
             return 0
-        if arguments.throttle is not None:
-            _throttle(admin, arguments.throttle, arguments.timeout)
         return _carried_out(admin, plan, arguments)
+
+
+def run_replicate(arguments: argparse.Namespace) -> int:
+    from ..client.reassignment_plans import replication_plan
+    from .common.majority import warn_if_lost
+    from .common.output import counted
+
+    with admin_of(arguments) as admin:
+        description = admin.describe_cluster(timeout=arguments.timeout)
+        if warn_if_lost(description):
+            return 1
+        _check_topics(description, arguments)
+        count = arguments.to or max(1, possible_replicas(description))
+        few = few_replicas(admin, description, count, arguments.timeout)
+        topics = {*(arguments.topic or few.by_accident)}
+        plan = replication_plan(description, topics, count)
+        for topic in (topic for topic in description.topics if topic.name in topics):  # of an interrupted command
+            moving = {(topic.name, part.index): tuple(part.target) for part in topic.partitions if part.adding}
+            plan = moving | plan
+        if few.on_purpose and not arguments.topic:
+            print(f"left out, for a {MIN_INSYNC} of their own: {some(few.on_purpose)}; --topic includes them")
+        if not plan:
+            print(f"nothing to do: each chosen partition has at least {counted(count, 'replica')}")
+            return 0
+        if arguments.dry_run:
+            _show_plan(description, plan)
+        code = 0 if arguments.dry_run else _carried_out(admin, plan, arguments)
+    _advise_on_min_insync(description, {topic for topic, _ in plan}, count)
+    return code
+
+
+def _advise_on_min_insync(description: "Described", topics: set[str], count: int) -> None:
+    """More replicas do not change the config, but it counts only up to the number of replicas."""
+    least = {each.name: int(each.configs.get(MIN_INSYNC, 0)) for each in description.topics if each.name in topics}
+    if strict := sorted(topic for topic in least if least[topic] >= count):
+        print(f"acks=all needs all {count} replicas of {some(strict)}: a broker that fails stops these writes")
+    if count > 2 and (lax := sorted(topic for topic in least if least[topic] == 1)):
+        print(
+            f"one replica may still acknowledge a write to {some(lax)}: "
+            f"`barnabas broker alter --config {MIN_INSYNC}=2` changes the default"
+        )
 
 
 def _carried_out(admin: "Admin", plan: "Plan", arguments: argparse.Namespace) -> int:
     from .common.output import say
 
+    if arguments.throttle is not None:
+        _throttle(admin, arguments.throttle, arguments.timeout)
     refused = admin.reassign(plan, timeout=arguments.timeout)
     begun = {*plan} - {(one.topic, one.index) for one in refused}
     for one in refused[:5]:

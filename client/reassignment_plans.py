@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from ..actors.controller.placement import Candidate
-from ..actors.controller.replica_balancer import rebalanced
+from ..actors.controller.replica_balancer import extended, rebalanced
 from ..actors.messages.describe_cluster import Described, PartitionDescription
 from .errors import Refused
 
@@ -53,6 +53,26 @@ def plan_of(
     names = {topic_id: name for name, topic_id in ids.items()}
     plan = rebalanced({(ids[name], index): replicas for (name, index), replicas in placed.items()}, candidates)
     return {(names[topic_id], index): replicas for (topic_id, index), replicas in sorted(plan.items())}
+
+
+def replication_plan(description: Described, topics: Collection[str], count: int) -> Plan:
+    """Plan more replicas for the partitions of these topics that have fewer than `count`. No replica is removed.
+
+    Raises Refused if too few brokers can take replicas.
+    """
+    candidates = open_brokers(description)
+    if count > len(candidates):
+        raise Refused(f"{count} replicas need {count} brokers that serve and stay, but there are {len(candidates)}")
+    names = {topic.id: topic.name for topic in description.topics}
+    placed = {(topic.id, each.index): _replicas(each) for topic in description.topics for each in topic.partitions}
+    short = [key for key in sorted(placed) if names[key[0]] in topics and len(placed[key]) < count]
+    plan = extended(placed, short, count, candidates)
+    return dict(sorted(((names[topic_id], index), replicas) for (topic_id, index), replicas in plan.items()))
+
+
+def open_brokers(description: Described) -> list[Candidate]:
+    """Return the brokers that can take new replicas now."""
+    return [Candidate(each.broker, each.rack) for each in description.brokers if not (each.fenced or each.draining)]
 
 
 class Effect(NamedTuple):

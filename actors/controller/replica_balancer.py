@@ -69,6 +69,19 @@ def vacated(
     return {key: tuple(plan.sets[key]) for key in keys}
 
 
+def extended(
+    replicas: Mapping[Key, Sequence[int]], keys: Sequence[Key], count: int, candidates: Sequence[Candidate]
+) -> dict[Key, tuple[int, ...]]:
+    """Return `count` replicas for each of these partitions: the present ones, and more from the candidates. The new
+    replicas get their share of the preferred leaders.
+    """
+    plan = _Plan(replicas, candidates, keys)
+    plan.extend(count)
+    plan.even_out_leaders(together=True)  # many topics have only one partition
+    plan.even_out_leaders()
+    return {key: tuple(plan.sets[key]) for key in keys}
+
+
 class _Plan(Generic[Key]):
     """The planned replicas, and the resulting load of each broker."""
 
@@ -127,11 +140,21 @@ class _Plan(Generic[Key]):
                     if taker is not None and lighter and self._fits(key, broker, taker):
                         self._move_replica(key, broker, taker)
 
-    def even_out_leaders(self) -> None:
-        """Balance the preferred leaders of each topic. This changes only the order of replicas."""
+    def extend(self, count: int) -> None:
+        """Add replicas until each partition has so many."""
+        total = sum(self._load.values()) + sum(count - len(members) for members in self.sets.values())
+        for key in self.order:
+            while len(self.sets[key]) < count:
+                taker = self._first(key, None, total // len(self._racks))
+                assert taker is not None, f"{len(self._racks)} brokers cannot have {count} replicas of {key}"
+                self.sets[key].append(taker)
+                self._load[taker] += 1
+
+    def even_out_leaders(self, *, together: bool = False) -> None:
+        """Balance the preferred leaders of each topic, or of all `together`. Only the order of replicas changes."""
         topics: dict[str, list[Key]] = {}
         for key in self.order:
-            topics.setdefault(key[0], []).append(key)
+            topics.setdefault("" if together else key[0], []).append(key)
         for keys in topics.values():
             sets = [self.sets[key] for key in keys]
             leaders = [members[0] for members in sets]
@@ -166,7 +189,7 @@ class _Plan(Generic[Key]):
             self._load[giver] -= 1
         self._load[taker] += 1
 
-    def _first(self, key: Key, instead_of: int, room: int) -> int | None:
+    def _first(self, key: Key, instead_of: int | None, room: int) -> int | None:
         """Return the first broker on the ring that has its own rack and a load below `room`, or the one with the
         smallest disadvantage. None if all brokers already have a replica.
         """

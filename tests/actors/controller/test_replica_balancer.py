@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from barnabas.actors.controller.placement import Candidate, place
-from barnabas.actors.controller.replica_balancer import rebalanced
+from barnabas.actors.controller.replica_balancer import extended, rebalanced
 from barnabas.bench.placement import by_ring, candidates, measure, most, row, share_moved, share_of
 
 PAGE = Path(__file__).resolve().parents[3] / "docs" / "performance.md"
@@ -87,3 +87,19 @@ def test_whatever_there_is_sets_stay_sets_and_racks_are_spread(
         assert set(members) <= stay
         if racks:
             assert len({rack_of[broker] for broker in members}) == min(replication, len(set(rack_of.values())))
+
+
+@pytest.mark.parametrize("brokers", [3, 5])
+def test_more_replicas_keep_the_old_ones_and_share_load_and_leaders(brokers: int) -> None:
+    sets = {(f"topic-{number}", 0): (1,) for number in range(60)}
+    plan = extended(sets, sorted(sets), 3, candidates(range(1, brokers + 1)))
+    assert all(1 in replicas and len(set(replicas)) == 3 for replicas in plan.values())
+    load = Counter(broker for replicas in plan.values() for broker in replicas if broker != 1)
+    assert max(load.values()) <= 1.25 * 120 / (brokers - 1)
+    assert set(Counter(replicas[0] for replicas in plan.values()).values()) == {60 // brokers}
+
+
+def test_more_replicas_go_to_other_racks() -> None:
+    sets = {("topic", index): (1,) for index in range(20)}
+    plan = extended(sets, sorted(sets), 2, [Candidate(1, "a"), Candidate(2, "a"), Candidate(3, "b")])
+    assert {frozenset(replicas) for replicas in plan.values()} == {frozenset({1, 3})}
