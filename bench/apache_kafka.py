@@ -181,20 +181,18 @@ def why_unavailable(version: str = VERSION) -> str | None:
     return None
 
 
-def class_path(version: str = VERSION, *, streams: bool = False) -> str:
-    """Return the class path of Kafka's broker, client and tools, or that of Kafka Streams. They are downloaded once.
-    Raises KafkaUnavailable.
+def class_path(version: str = VERSION, *, artifact: str = "") -> str:
+    """Return the class path of Kafka's broker, client and tools, or that of another `artifact` of Kafka, such as
+    `kafka-streams`. They are downloaded once. Raises KafkaUnavailable.
     """
     if reason := why_unavailable(version):
         raise KafkaUnavailable(reason)
-    cache = _cache(version) / "streams" if streams else _cache(version)
+    cache = _cache(version) / artifact.removeprefix("kafka-")
     if not (cache / "ready").exists():
         if shutil.which("mvn") is None:
-            raise KafkaUnavailable(
-                f"Maven must download Kafka Streams {version} once, and there is no `mvn` on the PATH"
-            )
+            raise KafkaUnavailable(f"Maven must download {artifact} {version} once, and there is no `mvn` on the PATH")
         cache.mkdir(parents=True, exist_ok=True)
-        (cache / "pom.xml").write_text(_pom(version, ["kafka-streams"] if streams else ["kafka_2.13", "kafka-tools"]))
+        (cache / "pom.xml").write_text(_pom(version, [artifact] if artifact else ["kafka_2.13", "kafka-tools"]))
         _run(["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"], cache)
         (cache / "ready").touch()
     return str(cache / "lib" / "*")

@@ -147,7 +147,7 @@ def run(name: str, cluster: Cluster | ApacheKafka, bootstrap: str, jars: str) ->
 def main() -> int:
     interrupt_on_ending_signals()
     try:
-        jars = class_path(streams=True)
+        jars = class_path(artifact="kafka-streams")
         with Cluster(brokers=len(BROKERS)) as cluster:
             ours, expected = run("Barnabas", cluster, cluster.kafka, jars)
         with ApacheKafka(len(BROKERS), heap="384M") as kafka:
