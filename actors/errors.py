@@ -115,6 +115,8 @@ class ErrorCode(IntEnum):
     MISMATCHED_ENDPOINT_TYPE = 114
     UNSUPPORTED_ENDPOINT_TYPE = 115
     TRANSACTION_ABORTABLE = 120
+    DUPLICATE_VOTER = 126
+    VOTER_NOT_FOUND = 127
     INVALID_REGULAR_EXPRESSION = 128
 
     @property
@@ -186,6 +188,8 @@ LATER_ERRORS: dict[ErrorCode, LaterError] = {
     ErrorCode.PRODUCER_FENCED: LaterError(2, ErrorCode.INVALID_PRODUCER_EPOCH),
     ErrorCode.TRANSACTIONAL_ID_NOT_FOUND: LaterError(2, ErrorCode.RESOURCE_NOT_FOUND),
     ErrorCode.TRANSACTION_ABORTABLE: LaterError(2, ErrorCode.INVALID_TXN_STATE),
+    ErrorCode.DUPLICATE_VOTER: LaterError(2, ErrorCode.DUPLICATE_RESOURCE),
+    ErrorCode.VOTER_NOT_FOUND: LaterError(2, ErrorCode.RESOURCE_NOT_FOUND),
 }
 """The codes that release 0.2.0 does not know. A peer cannot decode a message with a code that it does not know."""
 

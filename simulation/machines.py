@@ -93,15 +93,13 @@ class Machines:
         number = int(boot.name[1:])
         directory = self._directory(boot.name, self.directories[boot.name])
         if self.controllers.get(number) == boot.name:
-            voters = {voter: Voter(name, self._directory(name)) for voter, name in self.controllers.items()}
+            voters = {voter: Voter(name, self._directory(name), name) for voter, name in self.controllers.items()}
             settings = LogSettings(segment_bytes=self.shape.segment_bytes)
             timeout = self.shape.quorum_fetch_timeout_ms
             raft = RaftConfig(number, CLUSTER, directory, VoterSet(voters), settings=settings, fetch_timeout_ms=timeout)
-            broadcasts = dict(self.controllers)
             config = ControllerConfig(
                 number,
                 CLUSTER,
-                broadcasts,
                 snapshot_records=SNAPSHOT_RECORDS,
                 default_replication=self.shape.replication,
                 default_configs={"min.insync.replicas": str(self.shape.min_insync)},
@@ -117,7 +115,7 @@ class Machines:
                 CLUSTER,
                 directory,
                 self.controllers,
-                broadcasts=tuple(self.controllers.values()),
+                broadcasts=self.controllers,
                 listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
                 boot_id=f"{boot.name}/{self.boots[boot.name]}",
                 # small values, so that brokers often need several steps to apply their new roles

@@ -31,6 +31,7 @@ import msgspec
 from ...storage.disk.interface import Generation, StorageError
 from ...storage.identity import read_clean_shutdown, remove_clean_shutdown
 from ..errors import ErrorCode
+from ..events.controller import ControllersChanged
 from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
 from ..messages.admin import AdminQuery
 from ..messages.brokers import HeartbeatReply, PartitionsAltered, ProducerIdsReserved, Registered
@@ -98,8 +99,8 @@ class BrokerConfig(msgspec.Struct, frozen=True):
     id: int
     cluster_id: str
     directory_id: str
-    controllers: dict[int, str]
-    broadcasts: tuple[str, ...] = ()  # endpoints of the controllers' PUB sockets
+    controllers: dict[int, str]  # those in the cluster file; the metadata may name more
+    broadcasts: dict[int, str] = {}  # the endpoints of their PUB sockets
     rack: str = ""
     listeners: dict[str, str] = {}  # the advertised addresses for other protocols, as name -> "HOST:PORT"
     boot_id: str = ""  # the boot id of the machine; if it is the same as at the last start, the page cache has survived
@@ -148,7 +149,7 @@ class Broker(Actor):
     def __init__(self, config: BrokerConfig) -> None:
         self.config = config
         self.me = config.id
-        self.controllers = ControllerChannel(config.controllers)
+        self.controllers = ControllerChannel(config.controllers, config.broadcasts)
         self.lifecycle = BrokerLifecycle(
             config.id,
             config.cluster_id,
@@ -208,14 +209,7 @@ class Broker(Actor):
             self.roles.failed,
         )
         self.majority_watch = MajorityWatch(config.id, config.lease_ms)
-        self.queries = BrokerQueries(
-            config.id,
-            config.cluster_id,
-            self.controllers,
-            config.broadcasts,
-            self.metadata,
-            self.replicas,
-        )
+        self.queries = BrokerQueries(config.id, config.cluster_id, self.controllers, self.metadata, self.replicas)
         self.producer_ids = ProducerIdPool(config.id, self.controllers)
         self.reads = Reads(served, self.roles.failed)
         self.writes = Writes(served, self._appended, self._advance, self.roles.failed)
@@ -510,6 +504,9 @@ class Broker(Actor):
         if not changed:
             return
         ctx.levels.store(self.image.level, ctx.disk)
+        if self.controllers.follow(self.image.voter_set):
+            cause = f"it has applied the metadata up to offset {self.image.end}"
+            ctx.emit(ControllersChanged(broker=self.me, voters=list(self.image.voters), cause=cause))
         if self.broker_epoch < 0 or self.image.end <= self.broker_epoch:
             return
         partitions = self.metadata.take_changed()

@@ -24,6 +24,9 @@ DELETED = "delete"
 DAMAGED = "damaged"
 """The suffix for a damaged log, which is kept for an administrator."""
 
+STRAY = "stray"
+"""The suffix for a log that the metadata may have lost in a recovery. It is kept for an administrator too."""
+
 
 def directory_of(topic: str, index: int) -> str:
     """Return Kafka's name for the directory of a partition."""

@@ -5,7 +5,7 @@ A broker that is still starting answers with an error, because its metadata may 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from msgspec.structs import replace
 
@@ -39,14 +39,12 @@ class BrokerQueries:
         me: int,
         cluster_id: str,
         controllers: ControllerChannel,
-        broadcasts: Sequence[str],
         metadata: MetadataFollower,
         replicas: Mapping[Partition, Replica],
     ) -> None:
         self._me = me
         self._cluster_id = cluster_id
         self._controllers = controllers
-        self._broadcasts = broadcasts
         self._metadata = metadata
         self._replicas = replicas
 
@@ -65,7 +63,8 @@ class BrokerQueries:
         image = self._metadata.image
         match query:
             case FetchLeadership():
-                return leadership(image, query, self._cluster_id, self._controllers.endpoints, self._broadcasts)
+                known = self._controllers
+                return leadership(image, query, self._cluster_id, known.endpoints, known.broadcasts)
             case Describe():
                 return describe(image, query, self._cluster_id)
             case MetadataQuery():

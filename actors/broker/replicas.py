@@ -43,6 +43,7 @@ from ..replication.round_robin import RoundRobin
 from .log_directories import (
     DAMAGED,
     DELETED,
+    STRAY,
     PartitionKey,
     directory_of,
     key_of,
@@ -406,11 +407,12 @@ class Replicas:
         """Delete directories of topics that are not in the metadata, after a grace period. Return their names.
 
         The broker must first have applied the metadata beyond its own registration. Otherwise it could delete the logs
-        of a topic that its old metadata does not contain yet.
+        of a topic that its old metadata does not contain yet. After a recovery from a minority of the voters, the
+        metadata may have lost topics and replicas: the directories are then only renamed.
         """
-        removed = []
+        removed, keep = [], image.recovered_at >= 0
         for key in sorted(self.recovered_logs):
-            gone = retired_name(directory_of(*key), DELETED, ctx.random)
+            gone = retired_name(directory_of(*key), STRAY if keep else DELETED, ctx.random)
             try:
                 ctx.disk.rename(directory_of(*key), gone)
             except StorageError as error:
@@ -418,7 +420,11 @@ class Replicas:
                     raise
                 ctx.emit(events.DirectoryNotRemoved(directory=directory_of(*key), cause=str(error)))
                 continue
-            _remove(gone, ctx)
+            if keep:
+                cause = "the metadata was recovered from a minority of the voters, and may have lost this replica"
+                ctx.emit(events.StrayLogSetAside(broker=self._broker, directory=gone, cause=cause))
+            else:
+                _remove(gone, ctx)
             removed.append(directory_of(*key))
         self.recovered_logs = {}
         return removed

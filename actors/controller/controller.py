@@ -39,6 +39,7 @@ from ..messages.leadership import FetchLeadership
 from ..messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot
 from ..messages.quorum import BeginEpoch, EndEpoch, Vote, Voted
 from ..messages.replication import Fetch, Fetched, Synced
+from ..messages.voters import DescribeQuorum, VoterChange
 from ..metadata.broadcast import Publisher
 from ..metadata.codec import decode_batches
 from ..metadata.image import MetadataImage
@@ -59,6 +60,7 @@ from .settings import ControllerConfig as ControllerConfig
 from .settings import ControllerDescription as ControllerDescription
 from .snapshotting import Snapshots, SnapshotTimer
 from .topics import create_internal
+from .voter_changes import VoterChanges
 from .write_queue import ControllerResult, Quorum, WriteQueue, WriteRequest, refusal
 
 CHUNK = 256 << 10  # bytes of metadata to apply before other inputs are handled
@@ -88,7 +90,7 @@ class WriteQueueTimer(Timer, frozen=True):
 
 
 class Controller(Actor):
-    """One voter of the quorum, active or standby."""
+    """One controller: active, or standby as a voter or an observer of the quorum."""
 
     def __init__(self, config: ControllerConfig, raft: Quorum) -> None:
         self.config = config
@@ -102,6 +104,7 @@ class Controller(Actor):
         self.registrations: Registrations | None = None  # None unless active
         self.publisher: Publisher | None = None  # None unless active
         self.periodic_tasks: PeriodicTasks | None = None  # None unless active
+        self.voter_changes: VoterChanges | None = None  # None unless active
         self._snapshots = Snapshots(config.snapshot_records, config.cluster_id, raft)
         # By broker: its epoch and the id of its newest AlterPartition request; kept in all epochs.
         self._proposals: dict[int, tuple[int, int]] = {}
@@ -126,7 +129,7 @@ class Controller(Actor):
         self.image, snapshots = self._snapshots.start(ctx)
         self.image.static_configs = self.config.static_configs
         self.metadata_source = MetadataSource(self.config.cluster_id, self.image, self.raft)
-        self.raft.start(ctx, LogBase(self.image.end, self.image.controller_epoch), snapshots)
+        self.raft.start(ctx, LogBase(self.image.end, self.image.controller_epoch), snapshots, self.image.voter_set)
         self._advance(ctx)
 
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None:
@@ -150,8 +153,7 @@ class Controller(Actor):
             case MetadataSnapshot() | MetadataRange():
                 self._snapshots.on_answer(sender, message, ctx)
             case FetchLeadership():
-                broadcasts = [self.config.broadcasts[controller] for controller in sorted(self.config.broadcasts)]
-                voters = self.raft.voters.endpoints
+                voters, broadcasts = self.raft.voters.endpoints, self.raft.voters.broadcasts
                 ctx.send(sender, leadership(self.image, message, self.config.cluster_id, voters, broadcasts))
             case Describe():
                 ctx.send(sender, describe(self.image, message, self.config.cluster_id))
@@ -179,7 +181,7 @@ class Controller(Actor):
                     ctx.set_timer(BroadcastTimer(), idle_interval_ms(self.config.heartbeat_ms))
                     self._idle = True
                 case _:
-                    pass  # WriteQueueTimer: only the call of `_advance` is needed
+                    pass  # WriteQueueTimer, VoterChangeTimer: only the call of `_advance` is needed
         self._advance(ctx)
 
     def on_synced(self, generation: Generation, ctx: Context) -> None:
@@ -212,10 +214,16 @@ class Controller(Actor):
     def _on_request(self, sender: Address, message: Request, ctx: Context) -> None:
         if isinstance(message, AlterPartition) and not self._newest(message):
             return
-        if not self.active:
+        if self.voter_changes is None:
             reply = refusal(message, ErrorCode.NOT_CONTROLLER, self.raft.leader, "This controller is not active.")
             if reply is not None:
                 ctx.send(sender, reply)
+            return
+        if isinstance(message, DescribeQuorum):
+            ctx.send(sender, self.voter_changes.describe(message, ctx))
+            return
+        if isinstance(message, VoterChange):
+            self.voter_changes.on_request(sender, message, ctx)
             return
         level, subject = ctx.levels.of(node_of(sender)), subject_of(message)
         write = WriteRequest(lambda ctx: self._decide(message, level, ctx), sender, message, subject=subject)
@@ -318,6 +326,9 @@ class Controller(Actor):
         turn is over.
         """
         self._on_leadership_lost(ctx)
+        if self.voter_changes is not None and self.voter_changes.waiting:
+            self.voter_changes.advance(ctx)
+            self._on_leadership_lost(ctx)
         for _ in range(TURN):
             applied = self._apply_committed(ctx)
             self._on_elected(ctx)
@@ -365,6 +376,7 @@ class Controller(Actor):
             "the image names this controller and its epoch"
         )
         self.active_epoch = raft.epoch
+        self.voter_changes = VoterChanges(raft, self.image, self.write_queue)
         self.registrations = Registrations(config.cluster_id, self.image, self.sessions)
         for gone in self._dead_peers.values():
             if ctx.now - gone.disconnected_at < config.session_ms:
@@ -387,7 +399,9 @@ class Controller(Actor):
         if self.active_epoch is None or (self.raft.leading and self.raft.epoch == self.active_epoch):
             return
         epoch, self.active_epoch = self.active_epoch, None
-        self.registrations = self.publisher = self.periodic_tasks = None
+        assert self.voter_changes is not None
+        self.voter_changes.fail_all(ctx)
+        self.registrations = self.publisher = self.periodic_tasks = self.voter_changes = None
         ctx.cancel_timer(BroadcastTimer())
         ctx.cancel_timer(PeriodicTaskTimer())
         ctx.cancel_timer(BrokerSessionTimer())

@@ -23,19 +23,21 @@ class LevelChanges:
     """The highest levels of the other nodes as one controller has heard them, and its decisions about the level."""
 
     def __init__(self, me: int, voters: VoterSet, sessions: BrokerSessions) -> None:
-        self._other_voters = voters.without(me)
-        self._endpoints = voters.endpoints
+        self._me = me
+        self._quorum = voters
         self._sessions = sessions
         self._voters: dict[int, tuple[Millis, int]] = {}  # the time of the last fetch, and the level
         self._brokers: dict[int, tuple[Incarnation, int]] = {}  # the process of the last heartbeat, and the level
 
     def on_fetch(self, voter: int, level: int, now: Millis) -> None:
-        if voter in self._other_voters:
+        """Note a voter's level. Any directory counts, because the voter's lost disk can be replaced only at level 2."""
+        if voter != self._me and voter in self._quorum:
             self._voters[voter] = (now, level)
 
     def on_peer_gone(self, node: str) -> None:
         """A node has ended, and may return with any release."""
-        self._voters = {voter: heard for voter, heard in self._voters.items() if self._endpoints[voter] != node}
+        endpoints = self._quorum.endpoints
+        self._voters = {voter: heard for voter, heard in self._voters.items() if endpoints.get(voter) != node}
 
     def on_heartbeat(self, beat: BrokerHeartbeat, level: int, image: MetadataImage) -> None:
         state = image.brokers.get(beat.broker)
@@ -46,7 +48,7 @@ class LevelChanges:
         """Return why the cluster cannot have this level now, or None if it can."""
         if level > ctx.levels.highest:
             return f"the active controller knows only the levels up to {ctx.levels.highest}"
-        running = {f"controller {voter}": self._of_voter(voter, ctx.now) for voter in self._other_voters}
+        running = {f"controller {voter}": self._of_voter(voter, ctx.now) for voter in self._quorum.without(self._me)}
         running |= {f"broker {broker}": self._of_broker(broker, image, ctx.now) for broker in sorted(image.brokers)}
         for name, known in running.items():
             if known is None:

@@ -33,6 +33,8 @@ from ..events.controller import (
     ProducerIdsReservedEvent,
     TopicCreatedEvent,
     TopicDeletedEvent,
+    VoterAdded,
+    VoterRemoved,
 )
 from ..events.security import AclsAltered, QuotaAltered, UserAltered, UserDeletedEvent
 from ..kernel import Event
@@ -61,6 +63,7 @@ from ..metadata.records import (
     TopicDeleted,
     UserChanged,
     UserDeleted,
+    VotersChanged,
 )
 from ..metadata.state import PartitionState
 from .refused_topics import refused_topic
@@ -98,6 +101,13 @@ def events_of_records(
                 events.append(kind(broker=broker, cause=cause))
             case BrokerRemoved(broker=broker):
                 events.append(BrokerRemovedEvent(broker=broker, cause=cause))
+            case VotersChanged(voters=voters):
+                events += [VoterRemoved(controller=old, cause=cause) for old in image.voters if old not in voters]
+                events += [
+                    VoterAdded(controller=new, directory_id=voter.directory_id, cause=cause)
+                    for new, voter in voters.items()
+                    if new not in image.voters
+                ]
             case LevelRaised(level=level):
                 events.append(LevelRaisedEvent(level=level, cause=cause))
             case TopicConfigured(id=topic_id, configs=after):

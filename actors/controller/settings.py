@@ -6,11 +6,10 @@ import msgspec
 
 
 class ControllerConfig(msgspec.Struct, frozen=True):
-    """The configuration of a controller. `broadcasts` has the endpoint of each controller's PUB socket."""
+    """The configuration of a controller."""
 
     id: int
     cluster_id: str
-    broadcasts: dict[int, str]
     session_ms: int = 3000
     heartbeat_ms: int = 250
     snapshot_records: int = 20_000  # the number of metadata records between two snapshots

@@ -16,6 +16,7 @@ If the disk is full, the controller writes no snapshot, and a restart takes long
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Protocol
 
 from ...storage.disk.interface import DiskFull, DiskReader, Generation, StorageError
@@ -31,7 +32,7 @@ from ..metadata.image import MetadataImage, load_latest
 from ..metadata.snapshot import BadSnapshot, bases, decode_snapshot, path_of, write_snapshot
 from ..metadata.snapshot_pieces import SnapshotPieces
 from ..quorum.log import LogBase
-from ..quorum.voters import VoterSet
+from ..quorum.voters import Voter
 
 AGAIN_MS = 250
 
@@ -43,9 +44,8 @@ class SnapshotTimer(Timer, frozen=True):
 class Trimmable(Protocol):
     """The part of Raft that this module uses."""
 
-    leader: int
-    voters: VoterSet
-
+    @property
+    def leader_endpoint(self) -> str: ...
     @property
     def wants_snapshot(self) -> bool: ...
     @property
@@ -55,7 +55,7 @@ class Trimmable(Protocol):
     @property
     def log_end(self) -> int: ...
     def trim(self, base: LogBase) -> None: ...
-    def load(self, base: LogBase, ctx: Context) -> None: ...
+    def load(self, base: LogBase, voters: Mapping[int, Voter], ctx: Context) -> None: ...
 
 
 class Snapshots:
@@ -121,7 +121,7 @@ class Snapshots:
             return None
         self._end = image.end
         self._verified = LogBase(image.end, image.controller_epoch)
-        self._raft.load(self._verified, ctx)
+        self._raft.load(self._verified, image.voter_set, ctx)
         cause = "the leader's metadata log begins after the end of this controller's log"
         ctx.emit(MetadataSnapshotLoaded(end=image.end, cause=cause))
         return image
@@ -150,9 +150,9 @@ class Snapshots:
     # --- Snapshots from the leader
 
     def _ask(self, ctx: Context) -> None:
-        endpoint = self._raft.voters.endpoints.get(self._raft.leader)
+        endpoint = self._raft.leader_endpoint
         ctx.set_timer(SnapshotTimer(), AGAIN_MS)
-        if endpoint is None:
+        if not endpoint:
             return
         self._next_id += 1
         pieces = self._pieces

@@ -35,8 +35,9 @@ from ..messages.brokers import (
 from ..messages.coordinators import CreateInternalTopic, InternalTopicCreated
 from ..metadata.codec import encode_records
 from ..metadata.records import LevelRaised, MetadataRecord
+from ..quorum.leader_state import LeaderState
 from ..quorum.log import LogBase
-from ..quorum.voters import VoterSet
+from ..quorum.voters import Voter, VoterSet
 
 MAX_QUEUE = 10_000  # each decision needs a flush, so further ones would time out in the queue
 MAX_SHARED_RECORDS = 400  # no further decision joins a commit with so many: brokers apply it in one turn
@@ -54,6 +55,10 @@ class Quorum(Protocol):
     @property
     def leading(self) -> bool: ...
     @property
+    def leader_state(self) -> LeaderState | None: ...
+    @property
+    def leader_endpoint(self) -> str: ...
+    @property
     def wants_snapshot(self) -> bool: ...
     @property
     def log_end(self) -> int: ...
@@ -65,10 +70,12 @@ class Quorum(Protocol):
         ...
 
     def append(self, batch: bytes, ctx: Context) -> int: ...
-    def resign(self, ctx: Context) -> None: ...
+    def resign(self, ctx: Context, cause: str = ...) -> None: ...
     def trim(self, base: LogBase) -> None: ...
-    def load(self, base: LogBase, ctx: Context) -> None: ...
-    def start(self, ctx: Context, newest: LogBase, snapshots: Mapping[int, int]) -> None: ...
+    def load(self, base: LogBase, voters: Mapping[int, Voter], ctx: Context) -> None: ...
+    def start(
+        self, ctx: Context, newest: LogBase, snapshots: Mapping[int, int], voters: Mapping[int, Voter]
+    ) -> None: ...
     def on_job(self, done: JobDone, ctx: Context) -> bool: ...
     def on_message(self, sender: Address, message: Message, ctx: Context) -> None: ...
     def on_timer(self, timer: Timer, ctx: Context) -> bool: ...
@@ -130,17 +137,18 @@ class WriteQueue:
             return None
         return next((decision.cause for _, decision in self._uncommitted.decided if decision.cause), "")
 
-    def submit(self, write: WriteRequest, ctx: Context) -> None:
-        """Add a decision to the queue, or answer with an error if the queue is full."""
+    def submit(self, write: WriteRequest, ctx: Context) -> bool:
+        """Add a decision to the queue. If the queue is full, answer with an error and return False."""
         if write.key is not None and write.key in self._keys:
-            return
+            return True
         if len(self._queue) >= self._limit and write.sender is not None:
             reason = f"{len(self._queue)} requests are waiting for the controller: try again later"
             _refuse(write, ErrorCode.THROTTLING_QUOTA_EXCEEDED, self._quorum.leader, reason, ctx)
-            return
+            return False
         if write.key is not None:
             self._keys.add(write.key)
         self._queue.append(write)
+        return True
 
     def process_next(self, ctx: Context) -> bool:
         """Make the next decision. Return False if the queue is empty, or if one waits for its commit. Call this only

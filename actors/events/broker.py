@@ -198,6 +198,16 @@ class DirectoryNotRemoved(Event, frozen=True):
         return f"the directory {self.directory} could not be removed"
 
 
+class StrayLogSetAside(Event, frozen=True):
+    """A broker renamed the directory of a log that the metadata does not know. An administrator may delete it."""
+
+    broker: int
+    directory: str
+
+    def sentence(self) -> str:
+        return f"broker {self.broker} renamed a log that the metadata does not know to {self.directory}"
+
+
 class LogQuarantined(Event, frozen=True):
     """A broker renamed the directory of a damaged log, and copies the partition again from its leader."""
 

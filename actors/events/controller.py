@@ -29,6 +29,48 @@ class QuorumLeaderResigned(Event, frozen=True):
         return f"controller {self.controller} no longer leads the quorum (epoch {self.epoch})"
 
 
+class VoterAdded(Event, frozen=True):
+    """A controller became a voter of the metadata quorum."""
+
+    controller: int
+    directory_id: str
+
+    def sentence(self) -> str:
+        return f"controller {self.controller} with directory {self.directory_id} was added to the voters"
+
+
+class VoterRemoved(Event, frozen=True):
+    """A controller is no longer a voter of the metadata quorum. If it still runs, it is an observer."""
+
+    controller: int
+
+    def sentence(self) -> str:
+        return f"controller {self.controller} was removed from the voters"
+
+
+class VoterSetChanged(Event, frozen=True):
+    """A controller counts other voters from now on. It does so as soon as its own log has the change."""
+
+    controller: int
+    voters: list[int]
+    votes: bool  # whether this controller is one of them, with its present directory
+
+    def sentence(self) -> str:
+        return (
+            f"controller {self.controller} is {'a voter' if self.votes else 'an observer'}, with voters {self.voters}"
+        )
+
+
+class ControllersChanged(Event, frozen=True):
+    """A broker has learned that the voters have changed."""
+
+    broker: int
+    voters: list[int]
+
+    def sentence(self) -> str:
+        return f"broker {self.broker} knows the voters {self.voters}"
+
+
 # --- The controller ------------------------------------------------------------------------------------------------
 
 

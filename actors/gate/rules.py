@@ -14,7 +14,7 @@ from msgspec.structs import astuple, replace
 
 from ..errors import ErrorCode
 from ..kernel import Message
-from ..messages import admin, classic_groups, group_admin, offsets, security, transactions
+from ..messages import admin, classic_groups, group_admin, offsets, security, transactions, voters
 from ..messages.acls import Operation, ResourceType
 from ..messages.consume import Consume, Consumed, ConsumedPartition, FindOffsets, FoundOffset, OffsetsFound
 from ..messages.coordinators import CoordinatorKind, CoordinatorPlace, CoordinatorsFound, FindCoordinator
@@ -317,6 +317,9 @@ RULES: dict[type[Message], Rule] = {
     admin.DrainBroker: _on_cluster(Operation.ALTER),
     admin.RemoveBroker: _on_cluster(Operation.ALTER),
     admin.RaiseLevel: _on_cluster(Operation.ALTER),
+    voters.DescribeQuorum: _on_cluster(Operation.DESCRIBE),
+    voters.AddVoter: _on_cluster(Operation.ALTER),
+    voters.RemoveVoter: _on_cluster(Operation.ALTER),
     security.AlterUser: _on_cluster(Operation.ALTER),
     security.DeleteUser: _on_cluster(Operation.ALTER),
     security.ListUsers: _on_cluster(Operation.DESCRIBE),

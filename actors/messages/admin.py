@@ -100,11 +100,49 @@ class AclsDeleted(Message, frozen=True):
         return cls(request_id, outcome.error, outcome.reason, list(outcome.acls), leader, offset)
 
 
-AdminAnswer = AdminDone | PartitionsDone | AclsDeleted
+class QuorumReplica(Part, frozen=True):
+    """A voter or an observer, as the leader of the quorum sees it. Times are in ms since 1970; -1: not in this epoch.
+
+    `log_end` is the end of its metadata log (-1: not known). `caught_up`: it fetches now, and has all records.
+    """
+
+    id: int
+    directory_id: str
+    endpoint: str
+    broadcast: str
+    log_end: int
+    fetched_at: int
+    caught_up_at: int
+    caught_up: bool
+
+
+class QuorumDescribed(Message, frozen=True):
+    """The answer to `DescribeQuorum`. `voters` includes a change that is not committed yet."""
+
+    sent_by = Sender.CONTROLLER
+    since_level = 2
+
+    id: int
+    error: ErrorCode
+    reason: str = ""
+    leader: int = -1  # the id of the active controller; -1: not known
+    offset: int = -1
+    epoch: int = -1
+    hw: int = -1
+    voters: list[QuorumReplica] = []
+    observers: list[QuorumReplica] = []
+
+    @classmethod
+    def of(cls, request_id: int, outcome: AdminOutcome, leader: int, offset: int = -1) -> Self:
+        """Return the answer with an error. `leader` is the active controller."""
+        return cls(request_id, outcome.error, outcome.reason, leader, offset)
+
+
+AdminAnswer = AdminDone | PartitionsDone | AclsDeleted | QuorumDescribed
 
 
 class AdminRequest(Message, frozen=True):
-    """Base class of all requests that change something."""
+    """Base class of the requests to the active controller. All but `DescribeQuorum` change something."""
 
     answer_type: ClassVar[type[AdminAnswer]]
 

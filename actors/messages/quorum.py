@@ -4,7 +4,10 @@ from ..kernel import Message, Sender
 
 
 class Vote(Message, frozen=True):
-    """Asks a voter for its vote. `epoch` is the candidate's epoch; in a pre-vote, it has not raised its epoch yet."""
+    """Asks a voter for its vote. `epoch` is the candidate's epoch; in a pre-vote, it has not raised its epoch yet.
+
+    A pre-vote without `voter_directory_id` is never granted: it only asks for the leader.
+    """
 
     sent_by = Sender.CONTROLLER
 
@@ -30,6 +33,7 @@ class Voted(Message, frozen=True):
     voter: int
     directory_id: str
     leader: int
+    leader_endpoint: str = ""
 
 
 class BeginEpoch(Message, frozen=True):
@@ -41,6 +45,7 @@ class BeginEpoch(Message, frozen=True):
     epoch: int
     leader: int
     directory_id: str
+    endpoint: str = ""
 
 
 class EndEpoch(Message, frozen=True):

@@ -24,6 +24,14 @@ class FetchPartition(Part, frozen=True):
     purged: int = -1
 
 
+class FetchingController(Part, frozen=True):
+    """The cluster and the addresses of a controller. The leader of the quorum needs them if it is not a voter."""
+
+    cluster_id: str
+    endpoint: str
+    broadcast: str
+
+
 class Fetch(Message, frozen=True):
     """A follower's request for all partitions of one leader, which may hold it until there is something new.
 
@@ -42,6 +50,7 @@ class Fetch(Message, frozen=True):
     max_wait_ms: int
     wanted: list[FetchPartition]
     forgotten: list[Partition] = []
+    controller: FetchingController | None = None  # None: from a broker, or from release 0.2.0
 
 
 class FetchedPartition(Part, frozen=True):

@@ -22,7 +22,7 @@ from ..messages.envelope import Partition, TopicId, TopicName
 from ..messages.leadership import TOPIC_LEADERSHIP, BrokerPlace, LeadershipUpdate, PartitionLeader
 from ..messages.metadata import TOPIC_METADATA, MetadataUpdate
 from .image import MetadataImage
-from .records import BrokerRegistered, MetadataRecord, PartitionChanged, PartitionCreated, TopicDeleted
+from .records import BrokerRegistered, MetadataRecord, PartitionChanged, PartitionCreated, TopicDeleted, VotersChanged
 
 
 class Publisher:
@@ -53,6 +53,10 @@ class Publisher:
         if frame is not None:
             ctx.publish(TOPIC_LEADERSHIP, frame)
             self._leadership = self._image.end
+        if any(type(record) is VotersChanged for record in records):
+            # Only a digest names the controllers. Clients take this message for a gap, and ask for one.
+            self._leadership = self._image.end
+            ctx.publish(TOPIC_LEADERSHIP, self._frame(self._leadership))
 
     def _publish_metadata(self, end: int, data: bytes | None, ctx: Context) -> None:
         payload = None if data is None else Payload(data)

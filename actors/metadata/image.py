@@ -49,10 +49,11 @@ from .records import (
     TopicConfigured,
     TopicCreated,
     TopicDeleted,
+    VotersChanged,
 )
 from .security_image import SecurityImage
 from .snapshot import BadSnapshot, Snapshot, decode_snapshot, encode_snapshot, read_snapshots
-from .state import BrokerState, PartitionState, TopicState
+from .state import BrokerState, PartitionState, TopicState, Voter
 from .topic_configs import DEFINITIONS as TOPIC_DEFINITIONS
 from .topic_configs import TopicConfigs
 
@@ -78,6 +79,8 @@ class MetadataImage:
         self.controller = -1  # the leader of the newest epoch; -1 before the first
         self.controller_epoch = -1
         self.voters: tuple[int, ...] = ()
+        self.voter_set: dict[int, Voter] = {}  # empty until the first change: the founders are in no record
+        self.recovered_at = -1  # the offset of the last recovery from a minority of the voters; -1: there was none
         self.defaults: ClusterDefaults | None = None  # from the cluster file; None before the first active controller
         self.next_producer_id = 0
         self.brokers: dict[int, BrokerState] = {}
@@ -227,6 +230,8 @@ class MetadataImage:
                 self._expect(epoch > self.controller_epoch, f"epoch {epoch} after epoch {self.controller_epoch}")
                 self.controller, self.controller_epoch = leader, epoch
                 self.voters = tuple(voters)
+            case VotersChanged(voters=voter_set):
+                self.voter_set, self.voters = voter_set, tuple(sorted(voter_set))
             case LevelRaised(level=level):
                 self._expect(level > self.level, f"level {level} after level {self.level}")
                 self.level = level
@@ -383,6 +388,8 @@ class MetadataImage:
             removed=[self.removed[broker] for broker in sorted(self.removed)],
             broker_configs=[BrokersConfigured(b, self.broker_configs[b]) for b in sorted(self.broker_configs)],
             security=self.security.as_records(),
+            voter_set=self.voter_set,
+            recovered_at=self.recovered_at,
         )
 
     def state_hash(self) -> str:
@@ -403,6 +410,7 @@ class MetadataImage:
         image.end, image.level = snapshot.end, snapshot.metadata_level
         image.controller, image.controller_epoch = snapshot.controller, snapshot.controller_epoch
         image.voters, image.defaults = snapshot.voters, snapshot.defaults
+        image.voter_set, image.recovered_at = snapshot.voter_set, snapshot.recovered_at
         image.next_producer_id = snapshot.next_producer_id
         image.brokers = {broker.id: broker for broker in snapshot.brokers}
         image.topics = {topic.id: topic for topic in snapshot.topics}

@@ -15,7 +15,7 @@ from ..messages.acls import Acl
 from ..messages.admin import PartitionOutcome
 from ..messages.envelope import Partition, TopicId
 from ..messages.security import QuotaEntity, ScramCredential
-from .state import Claim
+from .state import Claim, Voter
 
 
 class MetadataRecord(msgspec.Struct, frozen=True, array_like=True, tag=True):
@@ -184,6 +184,14 @@ class LevelRaised(MetadataRecord, frozen=True):
     since_level = 2
 
     level: int
+
+
+class VotersChanged(MetadataRecord, frozen=True):
+    """All voters, after one was added or removed. For the quorum the record counts from its append, not its commit."""
+
+    since_level = 2
+
+    voters: dict[int, Voter]
 
 
 class UserChanged(MetadataRecord, frozen=True):

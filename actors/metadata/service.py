@@ -88,9 +88,12 @@ def leadership(
     request: FetchLeadership,
     cluster_id: str,
     controllers: Mapping[int, str],
-    broadcasts: Sequence[str],
+    broadcasts: Mapping[int, str],
 ) -> Leadership:
-    """Return the answer to `FetchLeadership`: brokers, topics and leaders. `controllers` maps ids to endpoints."""
+    """Return the answer to `FetchLeadership`: brokers, topics and leaders. `controllers` and `broadcasts` have the
+    addresses of the known controllers, by id. Clients get those of the voters.
+    """
+    voters = sorted(controllers.keys() & (image.voter_set or controllers))
     topics = _topics(image, request.topics)
     leaders = [
         PartitionLeader(state.partition, state.leader, state.leader_epoch)
@@ -105,9 +108,9 @@ def leadership(
         brokers=[BrokerPlace(broker, image.brokers[broker].endpoint) for broker in sorted(image.brokers)],
         topics=[TopicName(topic.id, topic.name, topic.partitions) for topic in topics],
         leaders=leaders,
-        controllers=[BrokerPlace(controller, controllers[controller]) for controller in sorted(controllers)],
+        controllers=[BrokerPlace(voter, controllers[voter]) for voter in voters],
         controller=image.controller,
-        broadcasts=list(broadcasts),
+        broadcasts=[broadcasts[voter] for voter in voters if voter in broadcasts],
     )
 
 

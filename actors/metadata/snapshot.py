@@ -16,7 +16,7 @@ import msgspec
 from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 from ..levels import HIGHEST_LEVEL
 from .records import BrokersConfigured, ClusterDefaults, RequestDone, SecurityRecord
-from .state import BrokerState, PartitionState, TopicState
+from .state import BrokerState, PartitionState, TopicState, Voter
 
 DIRECTORY = "snapshots"
 SUFFIX = ".image"  # not Kafka's name, because the content is not Kafka's
@@ -49,6 +49,8 @@ class Snapshot(msgspec.Struct, frozen=True, array_like=True):
     broker_configs: list[BrokersConfigured] = []
     removed: list[BrokerState] = []
     security: list[SecurityRecord] = []
+    voter_set: dict[int, Voter] = {}
+    recovered_at: int = -1
 
     @property
     def count(self) -> int:

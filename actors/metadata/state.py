@@ -1,5 +1,5 @@
-"""The committed states of brokers, topics and partitions in the metadata image. They are frozen: a change creates a new
-object.
+"""The committed states of voters, brokers, topics and partitions in the metadata image. They are frozen: a change
+creates a new object.
 """
 
 from __future__ import annotations
@@ -8,6 +8,16 @@ import msgspec
 
 from ..kernel import Incarnation
 from ..messages.envelope import Partition, TopicId
+
+
+class Voter(msgspec.Struct, frozen=True, array_like=True):
+    """A member of the quorum: the id of the data directory that may vote (KIP-853), and the addresses of its node. An
+    empty address is not known.
+    """
+
+    endpoint: str
+    directory_id: str
+    broadcast: str = ""
 
 
 class BrokerState(msgspec.Struct, frozen=True, array_like=True):

@@ -8,13 +8,18 @@ import msgspec
 
 from ...storage.log.settings import LogSettings
 from ..kernel import PeriodicTimer, Timer, idle_interval_ms
-from .voters import VoterSet
+from .voters import ReplicaKey, VoterSet
 
 Role = Literal["recovering", "unattached", "following", "prospective", "candidate", "leading"]
 
 
 class RaftConfig(msgspec.Struct, frozen=True):
-    """The identity of this voter, the other voters, and the timeouts in milliseconds."""
+    """The identity of this controller, the other controllers, and the timeouts in milliseconds.
+
+    `voters` are the founders, who vote until the log names other voters. Their ids and directories must be the same at
+    every start. A controller that joins a cluster later needs none. `controllers` and `broadcasts` have the addresses
+    in the cluster file, by id; these controllers need not vote.
+    """
 
     id: int
     cluster_id: str
@@ -27,6 +32,8 @@ class RaftConfig(msgspec.Struct, frozen=True):
     settings: LogSettings = LogSettings(segment_bytes=64 << 20)
     fetch_timeout_ms: int = 1_500  # how long a known leader may be silent; at least `election_min_ms`
     pre_vote_at_start: bool = False  # the voters probably start together, so there is no leader to wait for
+    controllers: dict[int, str] = {}
+    broadcasts: dict[int, str] = {}
 
     @property
     def idle_fetch_wait_ms(self) -> int:
@@ -57,9 +64,9 @@ class LeaderTimer(PeriodicTimer, frozen=True):
 
 
 class ParkedTimer(PeriodicTimer, frozen=True):
-    """A fetch of this voter has waited long enough at the leader."""
+    """A fetch of this voter or observer has waited long enough at the leader."""
 
-    voter: int
+    replica: ReplicaKey
 
 
 class CheckpointTimer(PeriodicTimer, frozen=True):

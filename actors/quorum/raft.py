@@ -20,8 +20,12 @@ resigns if no majority fetches from it (check-quorum, KAFKA-15489). After a rest
 epoch that it led before (KAFKA-10527): it voted for itself in that epoch, and becomes a candidate only in a new one.
 
 No message reveals an epoch that is not durable on this node yet (`after=`). If the leader's log starts beyond the end
-of this voter's log, the voter tells its owner that it needs a snapshot (`wants_snapshot`), and continues to fetch. The
-voters are those of the configuration; this module does not support changes of the membership.
+of this voter's log, the voter tells its owner that it needs a snapshot (`wants_snapshot`), and continues to fetch.
+
+The log says who votes (KIP-853, `voter_history`). A controller that is not among the voters of its own log is an
+*observer*: it fetches the log, and is never a candidate. At its election timeout it only asks the known controllers for
+the leader. But it votes if it is asked, and every controller accepts a candidate or a leader that it does not know:
+either of the two logs may lack the last change. Only the candidate decides whose votes count.
 """
 
 from __future__ import annotations
@@ -34,11 +38,11 @@ from msgspec.structs import replace
 from ...storage.disk.interface import Generation
 from ...storage.log.log import Log
 from ..errors import ErrorCode
-from ..events.controller import QuorumLeaderElected, QuorumLeaderResigned
-from ..kernel import Address, Context, JobDone, Message, Millis, Timer, address
+from ..events.controller import QuorumLeaderElected, QuorumLeaderResigned, VoterSetChanged
+from ..kernel import Address, Context, JobDone, Message, Millis, Timer, address, node_of
 from ..messages.envelope import METADATA, PeerGone
 from ..messages.quorum import BeginEpoch, EndEpoch, Vote, Voted
-from ..messages.replication import Fetch, Fetched, FetchedPartition, Synced, SyncedPartition
+from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchingController, Synced, SyncedPartition
 from ..metadata.codec import encode_records
 from ..metadata.records import LeaderChanged
 from ..replication.follower_role import FollowerRole
@@ -50,19 +54,24 @@ from .leader_state import LeaderState, reply_to_fetch
 from .log import DIRECTORY as DIRECTORY
 from .log import NOTHING, LogBase, QuorumLog
 from .state import QuorumState
+from .voter_history import VoterHistory
+from .voters import ReplicaKey, Voter
 
 
 class Raft:
-    """One voter. The owner passes all inputs to it, and reads committed batches with `read` up to `hw`."""
+    """One voter or observer. The owner passes all inputs to it, and reads committed batches with `read` up to `hw`."""
 
     def __init__(self, config: RaftConfig) -> None:
         self.config = config
         self.id = config.id
-        self.voters = config.voters
+        self._history = VoterHistory(config)
+        self.voters = self._history.voters
         self.role: Role = "recovering"
         self.epoch = 0
         self.voted_for = -1
+        self._voted_directory = ""
         self.leader = -1
+        self._named_endpoint = ""  # of the leader, from the message that named it
         self.hw = 0
         self._needs_snapshot = False  # the leader's log starts beyond the end of this one
         self.epoch_start = -1  # the offset of this leader's LeaderChanged record; -1 while not leading
@@ -87,6 +96,24 @@ class Raft:
     def leading(self) -> bool:
         """Whether this voter is the leader, as far as it knows."""
         return self.role == "leading"
+
+    @property
+    def votes(self) -> bool:
+        """Whether this controller is a voter, as far as it knows."""
+        return self.voters.has(self.id, self.config.directory_id)
+
+    @property
+    def leader_state(self) -> LeaderState | None:
+        """The progress of the followers; None unless leading."""
+        return self._leader_state
+
+    @property
+    def leader_endpoint(self) -> str:
+        """The endpoint of the leader; empty if it is not known."""
+        return "" if self.leader < 0 else self._endpoint_of(self.leader, self._named_endpoint)
+
+    def _endpoint_of(self, controller: int, named: str = "") -> str:
+        return self.config.controllers.get(controller) or named or self.voters.endpoints.get(controller, "")
 
     @property
     def log(self) -> Log | None:
@@ -123,7 +150,11 @@ class Raft:
     def append(self, batch: bytes, ctx: Context) -> int:
         """Append a decision as the leader. It is committed when `hw` reaches the returned end."""
         assert self._leader_state is not None and self.log is not None, "only the leader appends"
-        appended = self.log.append(bytearray(batch), self.epoch, ctx.wall)
+        data = bytearray(batch)
+        appended = self.log.append(data, self.epoch, ctx.wall)
+        self._history.appended(data)
+        self._settle_voters("it appended a change of the voters", ctx)
+        assert self.votes, "a leader never removes itself"
         self._advance_hw(ctx)
         self._leader_state.answer_all(self.hw, ctx)
         return appended.last_offset + 1
@@ -133,9 +164,11 @@ class Raft:
         assert base.end <= self.hw, f"trimming to {base.end}, committed is {self.hw}"
         self._records.trim(base)
 
-    def load(self, base: LogBase, ctx: Context) -> None:
+    def load(self, base: LogBase, voters: Mapping[int, Voter], ctx: Context) -> None:
         """Replace the log by a durable snapshot from the leader. This may take until the next flush."""
         assert self._leader_state is None, "a leader never loads a snapshot"
+        self._history.begin_at(base.end, voters)
+        self._settle_voters("it loaded a snapshot", ctx)
         self._records.load(base, ctx.disk)
         if not self._records.loading:
             self._loaded(ctx)
@@ -148,7 +181,13 @@ class Raft:
         elif self._following is not None:
             self._copy(ctx)
 
-    def resign(self, ctx: Context) -> None:
+    def _settle_voters(self, cause: str, ctx: Context) -> None:
+        """The log has changed: count its last set of voters."""
+        if self._history.settle():
+            self._granted &= {self.id}  # the other ids may stand for other directories now
+            ctx.emit(VoterSetChanged(controller=self.id, voters=sorted(self.voters), votes=self.votes, cause=cause))
+
+    def resign(self, ctx: Context, cause: str = "the controller is stopping") -> None:
         """Stop leading, and name the follower with the longest durable log as successor."""
         if self._leader_state is None:
             return
@@ -156,18 +195,26 @@ class Raft:
         successors = sorted(ends, key=lambda voter: (-ends[voter], voter))
         for voter in successors:
             self._send(voter, EndEpoch(self.config.cluster_id, self.epoch, self.id, successors), ctx)
-        self._unattach(self.epoch, ctx, "the controller is stopping")
+        self._unattach(self.epoch, ctx, cause)
 
     # --- Inputs ---
 
-    def start(self, ctx: Context, newest: LogBase = NOTHING, snapshots: Mapping[int, int] | None = None) -> None:
+    def start(
+        self,
+        ctx: Context,
+        newest: LogBase = NOTHING,
+        snapshots: Mapping[int, int] | None = None,
+        voters: Mapping[int, Voter] | None = None,
+    ) -> None:
         """Read the vote, and start to recover the log as a background job. The voter ignores all messages until this is
         done.
 
-        `newest` is the snapshot that the owner has loaded. `snapshots` maps the ends of all snapshots to their epochs.
+        `newest` is the snapshot that the owner has loaded, and `voters` are those in it. `snapshots` maps the ends of
+        all snapshots to their epochs.
         """
         state = quorum_state.read(ctx.disk) or QuorumState()
-        self.epoch, self.voted_for = state.epoch, state.voted_for
+        self.epoch, self.voted_for, self._voted_directory = state.epoch, state.voted_for, state.voted_directory
+        self._history.begin_at(newest.end, voters or {})
         self._election_timeout.leader_known(state.epoch)
         if state.epoch > 0:  # what the last process wrote may only be in the page cache, so write it again
             self._persisted = quorum_state.write(ctx.disk, state)
@@ -178,6 +225,9 @@ class Raft:
         if not self._records.ours(done):
             return False
         self._records.open(done, ctx)
+        assert self.log is not None
+        self._history.scan(self.log)
+        self._settle_voters("it read its log", ctx)
         self.hw = self._records.committed
         if not self._records.loading:
             self._begin(ctx)
@@ -224,7 +274,7 @@ class Raft:
             case LeaderTimer():
                 self._on_leader_timer(ctx)
             case ParkedTimer() if self._leader_state is not None:
-                self._leader_state.answer(timer.voter, self.hw, ctx, anyway=True)
+                self._leader_state.answer(timer.replica, self.hw, ctx, anyway=True)
             case ParkedTimer():
                 pass  # this voter does not lead any more
             case CheckpointTimer():
@@ -246,7 +296,10 @@ class Raft:
             self._granted.add(self.id)
             self._count_votes(ctx)
         if self._following is not None:
-            if self._following.synced(generation) or self._fetch_after_flush:
+            if self._following.synced(generation):
+                self._truncated(ctx)
+                self._fetch(ctx)
+            elif self._fetch_after_flush:
                 self._fetch(ctx)
             elif moved and self._fetch_in_flight is not None and self.log.durable_end > self._reported_durable_end:
                 self._reported_durable_end = self.log.durable_end
@@ -271,10 +324,10 @@ class Raft:
         self._granted = set()
         self.role = role
 
-    def _persist(self, epoch: int, voted_for: int, ctx: Context) -> None:
+    def _persist(self, epoch: int, voted_for: int, ctx: Context, directory_id: str = "") -> None:
         assert epoch >= self.epoch, f"epoch {epoch} after {self.epoch}"
-        self.epoch, self.voted_for = epoch, voted_for
-        state = QuorumState(epoch, voted_for, self.leader)
+        self.epoch, self.voted_for, self._voted_directory = epoch, voted_for, directory_id
+        state = QuorumState(epoch, voted_for, self.leader, voted_directory=directory_id)
         self._persisted = quorum_state.write(ctx.disk, state)
 
     def _unattach(self, epoch: int, ctx: Context, cause: str) -> None:
@@ -287,18 +340,21 @@ class Raft:
             self._persist(epoch, -1, ctx)
         self._reset_election(ctx)
 
-    def _follow(self, epoch: int, leader: int, ctx: Context, *, announced: bool = False) -> None:
-        """Follow a leader. If it has not `announced` itself, another voter has named it, and it may be dead."""
-        if epoch < self.epoch or leader == self.id or leader not in self.voters:
+    def _follow(self, epoch: int, leader: int, endpoint: str, ctx: Context, *, announced: bool = False) -> None:
+        """Follow a leader. If it has not `announced` itself, another voter has named it, and it may be dead. `endpoint`
+        is empty if the message had none.
+        """
+        if epoch < self.epoch or leader == self.id or not self._endpoint_of(leader, endpoint):
             return
         if epoch == self.epoch and self.leader == leader and self.role in ("following", "prospective"):
+            self._named_endpoint = endpoint or self._named_endpoint
             self._become("following", ctx)
             return
         if epoch == self.epoch and self.role == "leading":
             return
         assert self.log is not None
         self._become("following", ctx)
-        self.leader = leader
+        self.leader, self._named_endpoint = leader, self._endpoint_of(leader, endpoint)
         if epoch > self.epoch:
             self._persist(epoch, -1, ctx)
         self._leader_suspected = False
@@ -331,17 +387,18 @@ class Raft:
         """
         self._trusted_until = None
         delay = self._election_timeout.next_timeout(self.epoch, ctx.random) + ctx.lateness.slack_ms // 2
-        if len(self.voters) == 1 and self.role != "candidate":  # a candidate must wait until its own vote is durable
+        if len(self.voters) == 1 and self.votes and self.role != "candidate":  # its own vote must become durable
             delay = 0
         elif soon:
             others = self.voters.without(self.leader)
-            delay = self._election_timeout.pre_vote_delay(others.index(self.id), ctx.random)
+            place = others.index(self.id) if self.id in others else len(others)
+            delay = self._election_timeout.pre_vote_delay(place, ctx.random)
         ctx.set_timer(ElectionTimer(), delay)
 
     # --- Elections ---
 
     def _on_election_timeout(self, ctx: Context) -> None:
-        if self.role == "leading" or self.id not in self.voters:
+        if self.role == "leading":
             return
         if self._trusted_until is not None and (
             ctx.now < self._trusted_until + ctx.lateness.allowance_ms(ctx.now)
@@ -360,7 +417,7 @@ class Raft:
         """Raise the epoch and ask for votes. This voter's own vote counts when it is durable."""
         self._become("candidate", ctx)
         self.leader = -1
-        self._persist(self.epoch + 1, self.id, ctx)
+        self._persist(self.epoch + 1, self.id, ctx, self.config.directory_id)
         self._reset_election(ctx)
         self._ask_votes(pre=False, ctx=ctx)
         if self._persisted <= ctx.disk.synced:
@@ -368,31 +425,26 @@ class Raft:
             self._count_votes(ctx)
 
     def _ask_votes(self, *, pre: bool, ctx: Context) -> None:
+        """Ask the other voters. A pre-vote goes to all known controllers, since any of them may know the leader."""
         assert self.log is not None
-        for number, voter in sorted(self.voters.items()):
-            if number != self.id:
-                vote = Vote(
-                    self.config.cluster_id,
-                    pre,
-                    self.epoch,
-                    self.id,
-                    self.config.directory_id,
-                    number,
-                    voter.directory_id,
-                    self._records.last_epoch,
-                    self.log.end,
-                )
-                self._send(number, vote, ctx)
+        asked = self.voters.keys() | self.config.controllers.keys() if pre else self.voters.keys()
+        for number in sorted(asked - {self.id}):
+            vote = Vote(
+                self.config.cluster_id,
+                pre,
+                self.epoch,
+                self.id,
+                self.config.directory_id,
+                number,
+                self.voters[number].directory_id if self.votes and number in self.voters else "",
+                self._records.last_epoch,
+                self.log.end,
+            )
+            self._send(number, vote, ctx)
 
     def _on_vote(self, sender: Address, vote: Vote, ctx: Context) -> None:
-        candidate = self.voters.get(vote.candidate)
-        if (
-            vote.cluster_id != self.config.cluster_id
-            or candidate is None
-            or candidate.directory_id != vote.directory_id
-            or vote.voter != self.id
-            or vote.voter_directory_id != self.config.directory_id
-        ):
+        mine = vote.voter_directory_id == self.config.directory_id
+        if vote.cluster_id != self.config.cluster_id or vote.voter != self.id or not (mine or vote.pre):
             return
         assert self.log is not None
         # A voter in a higher epoch can never follow this leader. It gets no pre-vote while the leader works, so only
@@ -401,15 +453,18 @@ class Raft:
             self._unattach(vote.epoch, ctx, f"controller {vote.candidate} is a candidate in epoch {vote.epoch}")
         current = (vote.last_epoch, vote.end) >= (self._records.last_epoch, self.log.end)
         if vote.pre:
-            granted = vote.epoch >= self.epoch and current and not self._content(ctx)
+            granted = mine and vote.epoch >= self.epoch and current and not self._content(ctx)
         else:
-            free = self.voted_for in (-1, vote.candidate) and (self.leader in (-1, vote.candidate))
+            again = self.voted_for == vote.candidate and self._voted_directory in ("", vote.directory_id)
+            free = (self.voted_for == -1 or again) and self.leader in (-1, vote.candidate)
             granted = vote.epoch == self.epoch and free and current and self.role != "leading"
             if granted and self.voted_for == -1:
-                self._persist(self.epoch, vote.candidate, ctx)
+                self._persist(self.epoch, vote.candidate, ctx, vote.directory_id)
             if granted:
                 self._reset_election(ctx)
-        reply = Voted(vote.pre, self.epoch, granted, self.id, self.config.directory_id, self.leader)
+        reply = Voted(
+            vote.pre, self.epoch, granted, self.id, self.config.directory_id, self.leader, self.leader_endpoint
+        )
         ctx.send(sender, reply, after=None if vote.pre and granted else self._persisted)
 
     def _content(self, ctx: Context) -> bool:
@@ -420,9 +475,6 @@ class Raft:
         return self.leader >= 0 and not self._leader_suspected and ctx.now - self._heard_at < recently
 
     def _on_voted(self, reply: Voted, ctx: Context) -> None:
-        voter = self.voters.get(reply.voter)
-        if voter is None or voter.directory_id != reply.directory_id:
-            return
         if reply.epoch > self.epoch:
             self._unattach(reply.epoch, ctx, f"controller {reply.voter} is in the newer epoch {reply.epoch}")
         if (
@@ -431,16 +483,19 @@ class Raft:
             and not (self._leader_suspected and reply.leader == self.leader)
         ):
             if self.leader != reply.leader:
-                self._follow(reply.epoch, reply.leader, ctx)
+                self._follow(reply.epoch, reply.leader, reply.leader_endpoint, ctx)
+            elif reply.voter == reply.leader:  # this log may have the address of an earlier voter with this id
+                self._named_endpoint = reply.leader_endpoint or self._named_endpoint
             if self.role == "following":
                 return
         wanted = "prospective" if reply.pre else "candidate"
-        if reply.granted and self.role == wanted and (reply.pre or reply.epoch == self.epoch):
+        counts = reply.granted and self.voters.has(reply.voter, reply.directory_id)
+        if counts and self.role == wanted and (reply.pre or reply.epoch == self.epoch):
             self._granted.add(reply.voter)
             self._count_votes(ctx)
 
     def _count_votes(self, ctx: Context) -> None:
-        if not self.voters.is_majority(self._granted):
+        if not self.votes or not self.voters.is_majority(self._granted):
             return
         if self.role == "prospective":
             self._become_candidate(ctx)
@@ -452,10 +507,10 @@ class Raft:
     def _lead(self, ctx: Context) -> None:
         assert self.log is not None and self.role == "candidate"
         self._become("leading", ctx)
-        self.leader = self.id
+        self.leader, self._named_endpoint = self.id, node_of(ctx.me)
         self._election_timeout.leader_known(self.epoch)
         ctx.cancel_timer(ElectionTimer())
-        self._leader_state = LeaderState(self.config, self.log, self.epoch, self._persisted, ctx.now)
+        self._leader_state = LeaderState(self.config, self.voters, self.log, self.epoch, self._persisted, ctx.now)
         self.epoch_start = self.log.end
         ctx.emit(
             QuorumLeaderElected(
@@ -469,9 +524,11 @@ class Raft:
         term = self._leader_state
         if term is None:
             return
+        term.forget_observers(ctx.now)
         unaware = term.unaware(ctx.now)
         for voter in unaware:
-            self._send(voter, BeginEpoch(self.config.cluster_id, self.epoch, self.id, self.config.directory_id), ctx)
+            begin = BeginEpoch(self.config.cluster_id, self.epoch, self.id, self.config.directory_id, node_of(ctx.me))
+            self._send(voter, begin, ctx)
         limit = self.config.check_quorum_ms + ctx.lateness.allowance_ms(ctx.now)
         silent = term.silent(ctx.now, limit)
         if silent and not ctx.time.suspends(limit, ctx.now):
@@ -487,8 +544,9 @@ class Raft:
             self._leader_state.answer_all(hw, ctx)
 
     def _on_fetch(self, sender: Address, fetch: Fetch, ctx: Context) -> None:
-        voter = self.voters.get(fetch.replica)
-        if len(fetch.wanted) != 1 or voter is None or voter.directory_id != fetch.directory_id:
+        key = ReplicaKey(fetch.replica, fetch.directory_id)
+        ours = fetch.controller is not None and fetch.controller.cluster_id == self.config.cluster_id
+        if len(fetch.wanted) != 1 or not (ours or self.voters.has(*key)):
             return
         wanted = fetch.wanted[0]
         error = ErrorCode.NONE
@@ -501,16 +559,16 @@ class Raft:
         if error is not ErrorCode.NONE or self._leader_state is None or wanted.partition != METADATA:
             part = FetchedPartition(METADATA, error, self.epoch, -1, -1, leader=self.leader)
             reply_to_fetch(sender, fetch, part, self._persisted, ctx)
-        elif self._leader_state.on_fetch(sender, fetch, self._records.base, ctx):
+        elif self._leader_state.on_fetch(sender, fetch, self._records.base, self.hw, ctx):
             self._advance_hw(ctx)
-            self._leader_state.delay(fetch.replica, self.hw, ctx)
+            self._leader_state.delay(key, self.hw, ctx)
 
     def _on_synced_message(self, message: Synced, ctx: Context) -> None:
-        voter = self.voters.get(message.replica)
-        if self._leader_state is None or voter is None or voter.directory_id != message.directory_id:
+        if self._leader_state is None:
             return
+        key = ReplicaKey(message.replica, message.directory_id)
         for part in message.partitions:
-            if part.partition == METADATA and self._leader_state.on_synced(message.replica, part, ctx.now):
+            if part.partition == METADATA and self._leader_state.on_synced(key, part):
                 self._advance_hw(ctx)
 
     # --- Following ---
@@ -527,7 +585,8 @@ class Raft:
         self._fetch_id += 1
         self._reported_durable_end = wanted.durable
         self._wait_ms = self.config.idle_fetch_wait_ms if idle else self.config.fetch_wait_ms
-        fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self._wait_ms, [wanted])
+        me = FetchingController(self.config.cluster_id, node_of(ctx.me), self.config.broadcasts.get(self.id, ""))
+        fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self._wait_ms, [wanted], [], me)
         self._fetch_in_flight = fetch
         self._send(self.leader, fetch, ctx)
         ctx.set_timer(FetchTimer(), self._wait_ms + self.config.retry_ms + ctx.lateness.slack_ms // 2)
@@ -540,8 +599,8 @@ class Raft:
         part = answer.partitions[0]
         if part.leader_epoch > self.epoch:
             if part.leader >= 0:
-                self._follow(part.leader_epoch, part.leader, ctx)
-            else:
+                self._follow(part.leader_epoch, part.leader, "", ctx)
+            if part.leader_epoch > self.epoch:  # the answer to a pre-vote will name the leader with its endpoint
                 self._unattach(part.leader_epoch, ctx, "the quorum is in a newer epoch")
             return
         if following is None or part.leader_epoch != following.epoch:
@@ -567,22 +626,27 @@ class Raft:
             following.diverged(*part.diverging)
             cut = following.truncating[1] if following.truncating is not None else self.log.end
             assert cut >= self.hw, f"the leader wants a cut to {cut} below the high watermark {self.hw} (R8)"
+            self._truncated(ctx)
         else:
-            following.append_fetched(part)
+            if following.append_fetched(part):
+                assert part.records is not None
+                self._history.appended(part.records.data)
+                self._settle_voters("it fetched a change of the voters", ctx)
             self.hw = max(self.hw, following.hw)
         self._fetch(ctx, idle=idle)
 
+    def _truncated(self, ctx: Context) -> None:
+        self._history.truncated(self.log_end)
+        self._settle_voters("the leader's log lacks its last change of the voters", ctx)
+
     def _on_begin_epoch(self, message: BeginEpoch, ctx: Context) -> None:
-        voter = self.voters.get(message.leader)
-        if message.cluster_id != self.config.cluster_id or voter is None:
-            return
-        if voter.directory_id != message.directory_id or message.epoch < self.epoch:
+        if message.cluster_id != self.config.cluster_id or message.epoch < self.epoch:
             return
         if self._fetch_in_flight is not None and (message.epoch, message.leader) == (self.epoch, self.leader):
             # The leader has not heard from this voter, so the fetch is probably lost. After a pause of this process its
             # timer would wait for seconds. The id stays, in case that the fetch was only slow.
             self._send(self.leader, self._fetch_in_flight, ctx)
-        self._follow(message.epoch, message.leader, ctx, announced=True)
+        self._follow(message.epoch, message.leader, message.endpoint, ctx, announced=True)
 
     def _on_end_epoch(self, message: EndEpoch, ctx: Context) -> None:
         if message.cluster_id != self.config.cluster_id or message.epoch != self.epoch:
@@ -595,13 +659,13 @@ class Raft:
 
     def _on_peer_gone(self, message: PeerGone, ctx: Context) -> None:
         """A connection to the leader was refused: start with pre-votes at once, in turn with the other voters."""
-        leader = self.voters.get(self.leader)
-        if self.role not in ("following", "prospective") or leader is None or leader.endpoint != message.node:
+        if self.role not in ("following", "prospective") or self.leader_endpoint != message.node:
             return
         self._leader_suspected = True
         self._reset_election(ctx, soon=True)
 
     def _send(self, voter: int, message: Message, ctx: Context) -> None:
-        to = address(self.voters[voter].endpoint, "controller")
+        endpoint = self.leader_endpoint if voter == self.leader else self._endpoint_of(voter)
         pre = isinstance(message, Vote) and message.pre
-        ctx.send(to, message, after=None if pre else self._persisted)
+        if endpoint:
+            ctx.send(address(endpoint, "controller"), message, after=None if pre else self._persisted)

@@ -23,6 +23,7 @@ class QuorumState(msgspec.Struct, frozen=True):
     voted_for: int = -1
     leader: int = -1
     level: int = LEVEL  # the version of the file's format
+    voted_directory: str = ""  # of the candidate; empty in a vote of release 0.2.0
 
 
 class LostQuorumState(StorageError):

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
+from typing import NamedTuple
 
-import msgspec
+from ..metadata.state import Voter as Voter
 
 
-class Voter(msgspec.Struct, frozen=True):
-    """A member of the quorum: its endpoint, and the id of the data directory that may vote (KIP-853)."""
+class ReplicaKey(NamedTuple):
+    """A copy of the metadata log. A controller with a new disk has the same id, but nothing of the old copy."""
 
-    endpoint: str
+    id: int
     directory_id: str
 
 
@@ -19,7 +20,18 @@ class VoterSet(dict[int, Voter]):
 
     @property
     def endpoints(self) -> dict[int, str]:
-        return {number: voter.endpoint for number, voter in self.items()}
+        return {number: voter.endpoint for number, voter in self.items() if voter.endpoint}
+
+    @property
+    def broadcasts(self) -> dict[int, str]:
+        return {number: voter.broadcast for number, voter in self.items() if voter.broadcast}
+
+    def has(self, voter: int, directory_id: str) -> bool:
+        """Whether this data directory votes. Another directory with the same id is an observer."""
+        return voter in self and self[voter].directory_id == directory_id
+
+    def key_of(self, voter: int) -> ReplicaKey:
+        return ReplicaKey(voter, self[voter].directory_id)
 
     def without(self, voter: int) -> list[int]:
         """Return the ids of the other voters, in order."""

@@ -69,7 +69,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "no-check-quorum": (
         Change(
             "actors.quorum.leader_state",
-            "return [] if self.config.voters.is_majority(self.config.voters.keys() - silent) else silent",
+            "return [] if self.voters.is_majority(self.voters.keys() - silent) else silent",
             "return []",
         ),
     ),
@@ -78,7 +78,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "actors.quorum.leader_state",
             "            self._reply(sender, fetch, part, ctx)\n            return False\n",
             "            self._reply(sender, fetch, part, ctx)\n"
-            "            self._leading.fetched(fetch.replica, -1, wanted, ctx.now)\n"
+            "            progress.end, progress.durable = wanted.offset, min(wanted.durable, wanted.offset)\n"
             "            return False\n",
         ),
         Change(
@@ -90,11 +90,8 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "vote-before-durable": (
         Change(
             "actors.quorum.raft",
-            "        state = QuorumState(epoch, voted_for, self.leader)\n"
-            "        self._persisted = quorum_state.write(ctx.disk, state)\n",
-            "        state = QuorumState(epoch, voted_for, self.leader)\n"
-            "        quorum_state.write(ctx.disk, state)\n"
-            "        self._persisted = Generation(0)\n",
+            "=directory_id)\n        self._persisted = quorum_state.write(ctx.disk, state)\n",
+            "=directory_id)\n        quorum_state.write(ctx.disk, state)\n        self._persisted = Generation(0)\n",
         ),
     ),
     "read-uncommitted": (

@@ -129,13 +129,18 @@ class OneVoter:
 
     def __init__(self, voter: int = 1, *, manual: bool = False) -> None:
         self.voter = voter
-        self.voters = VoterSet({voter: Voter(f"c{voter}", f"d{voter}")})
+        self.voters = VoterSet({voter: Voter(f"c{voter}", f"d{voter}", f"tcp://c{voter}:9")})
+        self.leader_state = None
         self.manual = manual
         self.epoch, self.leader, self.epoch_start, self.hw = 0, -1, -1, 0
         self.leading = False
         self.log_start, self.log_end = 0, 0
         self.resigned = self.wants_snapshot = False
         self._batches: list[tuple[int, int, bytes]] = []  # base, next, bytes
+
+    @property
+    def leader_endpoint(self) -> str:
+        return self.voters.endpoints.get(self.leader, "")
 
     def win(self, ctx: Context, epoch: int | None = None) -> None:
         """Become leader in the next epoch, or in a later one."""
@@ -184,7 +189,7 @@ class OneVoter:
     def confirmed(self, now: Millis) -> bool:
         return self.leading
 
-    def resign(self, ctx: Context) -> None:
+    def resign(self, ctx: Context, cause: str = "") -> None:
         self.resigned = True
         self.lose(leader=-1)
 
@@ -192,11 +197,11 @@ class OneVoter:
         self.log_start = base.end
         self._batches = [batch for batch in self._batches if batch[0] >= base.end]
 
-    def load(self, base: LogBase, ctx: Context) -> None:
+    def load(self, base: LogBase, voters: Mapping[int, Voter], ctx: Context) -> None:
         self.log_start = self.log_end = self.hw = base.end
         self._batches, self.wants_snapshot = [], False
 
-    def start(self, ctx: Context, newest: LogBase, snapshots: Mapping[int, int]) -> None:
+    def start(self, ctx: Context, newest: LogBase, snapshots: Mapping[int, int], voters: Mapping[int, Voter]) -> None:
         """Nothing to recover."""
 
     def on_job(self, done: JobDone, ctx: Context) -> bool:

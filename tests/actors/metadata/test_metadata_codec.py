@@ -33,7 +33,9 @@ from barnabas.actors.metadata.records import (
     TopicDeleted,
     UserChanged,
     UserDeleted,
+    VotersChanged,
 )
+from barnabas.actors.metadata.state import Voter
 from barnabas.storage.records.batch import InvalidBatch, Record, encode_batch
 
 T = TopicId("T" * 22)
@@ -58,6 +60,7 @@ ALL: list[MetadataRecord] = [
     UserDeleted("alice"),
     AclsChanged([Acl(ResourceType.TOPIC, "o", Pattern.PREFIXED, "User:alice", "*", Operation.READ, Permission.ALLOW)]),
     QuotaChanged(QuotaEntity("alice", ""), {"producer_byte_rate": 1024.0}),
+    VotersChanged({1: Voter("tcp://a:1", "d1", "tcp://a:2")}),
     LevelRaised(2),
 ]
 

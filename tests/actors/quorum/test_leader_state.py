@@ -30,9 +30,12 @@ def test_a_log_that_ends_where_the_snapshot_does_fits_only_if_its_last_record_is
     grow(log, "cdef", 2)
     flush(log)
     log.advance_start(3)
-    term = LeaderState(RaftConfig(1, "cluster", "d1", VoterSet(VOTERS)), log, 2, Generation(0), Millis(0))
+    voters = VoterSet(VOTERS)
+    term = LeaderState(RaftConfig(1, "cluster", "d1", voters), voters, log, 2, Generation(0), Millis(0))
     wanted = FetchPartition(METADATA, 2, 3, last_epoch, 3, 0)
-    progress = term.on_fetch(Address("c2/controller"), Fetch(1, 2, -1, "d2", 0, 0, 100, [wanted]), LogBase(3, 2), ctx)
+    progress = term.on_fetch(
+        Address("c2/controller"), Fetch(1, 2, -1, "d2", 0, 0, 100, [wanted]), LogBase(3, 2), 3, ctx
+    )
     assert progress is (diverging is None)
     answers = [answer.partitions[0].diverging for answer in ctx.drain(Fetched)]
     assert answers == ([] if diverging is None else [diverging])

@@ -61,11 +61,10 @@ def test_a_server_rejects_a_request_with_a_stale_term() -> None:
     assert not voter.vote(4, candidate=3)
 
 
-def test_a_stranger_gets_no_answer() -> None:
+def test_a_vote_for_another_cluster_or_directory_gets_no_answer() -> None:
     voter = Voter1()
     voter.hear(Vote("other", False, 9, 2, "d2", 1, "d1", 0, 0))
-    voter.hear(Vote("cluster", False, 9, 2, "another directory", 1, "d1", 0, 0))
-    voter.hear(Vote("cluster", False, 9, 7, "d7", 1, "d1", 0, 0))
+    voter.hear(Vote("cluster", False, 9, 2, "d2", 7, "d1", 0, 0))
     voter.hear(Vote("cluster", False, 9, 2, "d2", 1, "another directory", 0, 0))
     voter.sync()
     assert (voter.ctx.drain(Voted), voter.raft.epoch) == ([], 0)

@@ -24,7 +24,6 @@ class Scene:
         self.config = ControllerConfig(
             1,
             "cluster",
-            {1: "tcp://c1:9"},
             default_partitions=3,
             default_replication=3,
             snapshot_records=snapshot_records,

@@ -163,7 +163,6 @@ class ControllerWorld:
         config = ControllerConfig(
             number,
             "cluster",
-            self.names,
             snapshot_records=50,
             default_replication=3,
             default_configs=self.files[number],

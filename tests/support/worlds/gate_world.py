@@ -12,7 +12,7 @@ from barnabas.actors.access_refusals import AccessRefusals
 from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.gate.gate import Caller, NativeGate
 from barnabas.actors.kernel import Incarnation, Payload
-from barnabas.actors.messages import admin, classic_groups, group_admin, offsets, security, transactions
+from barnabas.actors.messages import admin, classic_groups, group_admin, offsets, security, transactions, voters
 from barnabas.actors.messages.acls import AclFilter, Operation, ResourceType
 from barnabas.actors.messages.consume import Consume, ConsumePartition, FindOffsets, OffsetQuery
 from barnabas.actors.messages.coordinators import CoordinatorKind, FindCoordinator
@@ -135,6 +135,9 @@ def requests(orders):
         (admin.ElectLeaders(0, ME), [("alter", cluster)]),
         (admin.DrainBroker(0, ME, 9), [("alter", cluster)]),
         (admin.RemoveBroker(0, ME, 9), [("alter", cluster)]),
+        (voters.DescribeQuorum(0, ME), [("describe", cluster)]),
+        (voters.AddVoter(0, ME, 1), [("alter", cluster)]),
+        (voters.RemoveVoter(0, ME, 9), [("alter", cluster)]),
         (admin.RaiseLevel(0, ME, 2), [("alter", cluster)]),
         (security.AlterUser(0, ME, "eve", key="e" * 40), [("alter", cluster)]),
         (security.DeleteUser(0, ME, "eve"), [("alter", cluster)]),
