@@ -388,7 +388,7 @@ class MetadataImage:
             removed=[self.removed[broker] for broker in sorted(self.removed)],
             broker_configs=[BrokersConfigured(b, self.broker_configs[b]) for b in sorted(self.broker_configs)],
             security=self.security.as_records(),
-            voter_set=self.voter_set,
+            voter_set=sorted(self.voter_set.items()),
             recovered_at=self.recovered_at,
         )
 
@@ -410,7 +410,7 @@ class MetadataImage:
         image.end, image.level = snapshot.end, snapshot.metadata_level
         image.controller, image.controller_epoch = snapshot.controller, snapshot.controller_epoch
         image.voters, image.defaults = snapshot.voters, snapshot.defaults
-        image.voter_set, image.recovered_at = snapshot.voter_set, snapshot.recovered_at
+        image.voter_set, image.recovered_at = dict(snapshot.voter_set), snapshot.recovered_at
         image.next_producer_id = snapshot.next_producer_id
         image.brokers = {broker.id: broker for broker in snapshot.brokers}
         image.topics = {topic.id: topic for topic in snapshot.topics}

@@ -49,7 +49,7 @@ class Snapshot(msgspec.Struct, frozen=True, array_like=True):
     broker_configs: list[BrokersConfigured] = []
     removed: list[BrokerState] = []
     security: list[SecurityRecord] = []
-    voter_set: dict[int, Voter] = {}
+    voter_set: list[tuple[int, Voter]] = []
     recovered_at: int = -1
 
     @property
