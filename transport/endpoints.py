@@ -26,6 +26,15 @@ def is_address(place: str) -> bool:
     return named and port.isascii() and port.isdecimal() and 0 < int(port) < 65536
 
 
+def host_name_in(endpoint: str) -> str | None:
+    """Return the host of `tcp://HOST:PORT` if it is a name whose address may change. That of localhost does not."""
+    if not is_address(endpoint):
+        return None
+    host = endpoint.removeprefix("tcp://").rpartition(":")[0]
+    is_fixed = host in ("localhost", EVERY_INTERFACE) or ":" in host or host.replace(".", "").isdecimal()
+    return None if is_fixed else host
+
+
 def is_bound(host: str, port: int) -> bool:
     """Whether another socket has this port at this host, or at all addresses. False if the system does not tell."""
     for place in (host, "") if BINDS_BESIDE_WILDCARD else (host,):

@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 import zmq
 
-from ..endpoints import BINDS_BESIDE_WILDCARD, host_and_port, is_address, is_bound
+from ..endpoints import BINDS_BESIDE_WILDCARD, host_and_port, host_name_in, is_address, is_bound
 from ..errors import PortTaken, TransportError
 from .send_budget import HIGH_WATER_MARK, MAX_FRAME
 
@@ -29,6 +29,7 @@ _ALL = {
     zmq.RECONNECT_IVL: 20,
     zmq.RECONNECT_IVL_MAX: 100,  # when a restarted broker becomes a leader, its followers must reconnect quickly
     zmq.HANDSHAKE_IVL: 2_000,
+    zmq.CONNECT_TIMEOUT: 3_000,  # otherwise TCP's attempts are up to a minute apart when a cut link returns
     # If a machine disappears without closing its connections, they end after 10 s if data is unacknowledged, and
     # otherwise after 20 s.
     zmq.TCP_MAXRT: 10_000,
@@ -74,8 +75,8 @@ def new_socket(context: zmq.Context[zmq.Socket[bytes]], kind: int, endpoint: str
 
 
 def bind(socket: zmq.Socket[bytes], endpoint: str, *, insecure: bool) -> str:
-    """Listen on an endpoint, and return it with its real port: `tcp://127.0.0.1:*` chooses a free port. Raises
-    TransportError.
+    """Listen on an endpoint, and return it with its real port: `tcp://127.0.0.1:*` chooses a free port. A host
+    name means all interfaces, because it may not resolve yet. Raises TransportError.
     """
     if not endpoint.startswith("tcp://"):
         raise TransportError(f"cannot listen on {endpoint}, expected tcp://HOST:PORT")
@@ -86,15 +87,18 @@ def bind(socket: zmq.Socket[bytes], endpoint: str, *, insecure: bool) -> str:
         )
     if BINDS_BESIDE_WILDCARD and is_address(endpoint) and is_bound(*host_and_port(endpoint)):
         raise PortTaken(f"cannot listen on {endpoint}: Address already in use", endpoint.removeprefix("tcp://"))
+    name = host_name_in(endpoint)
     try:
-        socket.bind(endpoint)
+        if name is not None:
+            socket.setsockopt(zmq.IPV6, 1)  # beside IPv4; ZeroMQ does without it if the system has none
+        socket.bind(endpoint if name is None else f"tcp://*:{host_and_port(endpoint)[1]}")
     except zmq.ZMQError as error:
         sentence = f"cannot listen on {endpoint}: {error.strerror}"
         if error.errno == zmq.EADDRINUSE:
             raise PortTaken(sentence, endpoint.removeprefix("tcp://")) from error
         raise TransportError(sentence) from error
     bound = socket.getsockopt_string(zmq.LAST_ENDPOINT)
-    return bound.rstrip("\0")
+    return bound.rstrip("\0") if name is None else endpoint
 
 
 def _is_loopback(endpoint: str) -> bool:

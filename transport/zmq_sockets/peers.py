@@ -28,7 +28,7 @@ class Peer:
         self, endpoint: str, socket: zmq.Socket[bytes], counters: Counters, now: float, place: str | None = None
     ) -> None:
         self.endpoint = endpoint
-        self.place = endpoint if place is None else place  # the address to connect to, which may be a proxy
+        self.place = endpoint if place is None else place  # the address to connect to, maybe a proxy; "": unknown
         self.socket = socket
         self.inbox = Inbox(socket, counters, labelled=False)
         self.monitor: SocketMonitor | None = None  # None: the peer is not watched, and the socket has no keys

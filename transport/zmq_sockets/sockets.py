@@ -13,7 +13,7 @@ were used. Without this call the loop may wait forever although there are messag
 With `keys`, all sockets use CURVE, and `admission` decides who may connect.
 
 Endpoints are names. With `dial`, the node connects to another address for an endpoint, for example to a proxy. The peer
-and its replies keep the name of the endpoint.
+and its replies keep the name of the endpoint. The same holds for the changing address of a host name (`host_names`).
 
 The origin of a request is its route (`@...`). The origin of a reply is the endpoint of its DEALER socket, whatever
 sender the envelope names. The origin of a broadcast is the sender in its envelope, because a PUB socket has another
@@ -39,6 +39,7 @@ from ..wrong_port import redirected_port
 from .failure_detector import FailureDetector
 from .flags import AT_ONCE, READABLE, WRITABLE, events_of
 from .handshakes import Refusal
+from .host_names import HostNames
 from .inbox import Inbox
 from .options import bind, new_context, new_socket
 from .peers import IDLE_SECONDS, Peer
@@ -160,6 +161,8 @@ class Sockets:
         self._publisher: zmq.Socket[bytes] | None = None
         self._subscriber: _Line | None = None  # opened with the first subscription
         self._subscribed: set[str] = set()
+        self._subscribed_places: set[str] = set()  # two names may have one address for a while
+        self._names = HostNames(loop, self._follow_names)
         self._peers: dict[str, _Line] = {}
         self.readable: deque[_Line] = deque()  # call `receive` while there are any
         self.touched: dict[_Line, None] = {}  # their ZMQ_EVENTS must be read again: call `settle` if there are any
@@ -207,16 +210,12 @@ class Sockets:
             for topic in self._topics:
                 socket.setsockopt(zmq.SUBSCRIBE, topic)
             self._subscriber = self._open(_Line(socket, Inbox(socket, self.counters, labelled=True)))
-        if "[" in endpoint:
-            self._subscriber.socket.setsockopt(zmq.IPV6, 1)
-        if not _connect(self._subscriber.socket, self._place_of(endpoint)):
-            self.counters.foreign += 1
+        self._connect_subscriber()
 
     def unsubscribe(self, endpoint: str) -> None:
         """End the subscription to an endpoint."""
-        if endpoint in self._subscribed and self._subscriber is not None:
-            self._subscribed.discard(endpoint)
-            _disconnect(self._subscriber.socket, self._place_of(endpoint))
+        self._subscribed.discard(endpoint)
+        self._connect_subscriber()
 
     def watch(self, endpoint: str) -> None:
         """Keep a connection to a peer, and notify the listener when the peer has died. A second call does nothing."""
@@ -315,6 +314,7 @@ class Sockets:
             return
         self._closed = True
         self._sweep_timer.cancel()
+        self._names.keep_only(())
         if self._expiry is not None:
             self._expiry.cancel()
         self._watcher.close()
@@ -414,7 +414,7 @@ class Sockets:
         if port is None or line.peer is None or self._routes is not None:
             return False
         endpoint = line.peer.endpoint
-        self._dial[endpoint] = f"{line.peer.place.rpartition(':')[0]}:{port}"
+        self._dial[endpoint] = f"{self._dial.get(endpoint, endpoint).rpartition(':')[0]}:{port}"
         self._listener.redirected(endpoint, self._dial[endpoint])
         self._forget(line, 0)
         return True
@@ -476,15 +476,37 @@ class Sockets:
     def _subscribe_again(self) -> None:
         """A peer that has refused requests has refused the subscription too, and ZeroMQ does not repeat that."""
         if self._subscriber is not None and not self._closed:
-            endpoints = list(self._subscribed)
-            for endpoint in endpoints:
-                self.unsubscribe(endpoint)
-            for endpoint in endpoints:
-                self.subscribe(endpoint)
+            while self._subscribed_places:
+                _disconnect(self._subscriber.socket, self._subscribed_places.pop())
+            self._connect_subscriber()
             self._opened(self._subscriber)
 
     def _place_of(self, endpoint: str) -> str:
-        return self._dial.get(endpoint, endpoint)
+        """Return the address to connect to, or "" while it is unknown."""
+        return self._names.resolved(self._dial.get(endpoint, endpoint))
+
+    def _connect_subscriber(self) -> None:
+        if self._subscriber is None or self._closed:
+            return
+        places = set(map(self._place_of, self._subscribed))
+        for place in self._subscribed_places - places:
+            _disconnect(self._subscriber.socket, place)
+        for place in places - self._subscribed_places:
+            if not _connect(self._subscriber.socket, place):
+                self.counters.foreign += 1
+        self._subscribed_places = places
+
+    def _follow_names(self) -> None:
+        """Move the connections to a host name to its new address."""
+        for line in list(self._peers.values()):
+            if line.peer is not None and (place := self._place_of(line.peer.endpoint)) != line.peer.place:
+                _disconnect(line.socket, line.peer.place)
+                line.peer.place = place
+                _connect(line.socket, place)
+                self._opened(line)
+        if self._subscriber is not None:
+            self._connect_subscriber()
+            self._opened(self._subscriber)
 
     def _forget(self, line: _Line, linger_ms: int) -> None:
         assert line.peer is not None, "only peers are forgotten"
@@ -514,11 +536,16 @@ class Sockets:
             peer = line.peer
             if peer is not None and not peer.watched and not peer.waiting and now - peer.used > IDLE_SECONDS:
                 self._forget(line, 0)
+        self._names.keep_only(self._dial.get(each, each) for each in (*self._peers, *self._subscribed))
 
 
 def _connect(socket: zmq.Socket[bytes], endpoint: str) -> bool:
+    """Return False for an invalid endpoint. An empty one is not known yet, and is connected later."""
+    if "[" in endpoint:
+        socket.setsockopt(zmq.IPV6, 1)
     try:
-        socket.connect(endpoint)
+        if endpoint:
+            socket.connect(endpoint)
     except zmq.ZMQError:  # the endpoint is invalid; it may come from another node
         return False
     return True
