@@ -48,7 +48,8 @@ class ApacheKafka:
     With `sessions`, each node leads a session, as a node of Barnabas does. Linux may share the processors equally
     between sessions (autogroup), so a comparison needs this. Signals of the terminal then do not reach the nodes.
 
-    `second_listener` is the name of a further listener of each broker, which `properties` must describe.
+    `second_listener` is the name of a further listener of each broker, which `properties` must describe. With
+    `standalone`, the only node is formatted for a quorum whose voters can change (KIP-853).
     """
 
     def __init__(
@@ -61,6 +62,7 @@ class ApacheKafka:
         directory: Path | None = None,
         sessions: bool = False,
         second_listener: str = "",
+        standalone: bool = False,
     ) -> None:
         if nodes < 1:
             raise ValueError(f"a cluster needs at least one node, not {nodes}")
@@ -69,6 +71,7 @@ class ApacheKafka:
         self._heap, self._version, self._directory, self._sessions = heap, version, directory, sessions
         self._brokers: dict[int, str] = {}
         self._second_listener = second_listener
+        self._standalone = standalone
         self._seconds: dict[int, str] = {}
         self._controllers: dict[int, str] = {}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
@@ -103,6 +106,7 @@ class ApacheKafka:
             for node in self._ids:
                 (root / f"{node}.properties").write_text(self._configuration(node))
                 arguments = ["kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", f"{node}.properties"]
+                arguments += ["--standalone"] if self._standalone else []
                 _run([*java, "-XX:TieredStopAtLevel=1", *arguments], root)
             self._server = [*java, f"-Xms{self._heap}", f"-Xmx{self._heap}", *JVM_OPTIONS, "kafka.Kafka"]
             self._root = root
@@ -156,6 +160,9 @@ class ApacheKafka:
             "group.initial.rebalance.delay.ms": 0,
             **self._properties,
         }
+        if self._standalone:
+            del properties["controller.quorum.voters"]
+            properties["controller.quorum.bootstrap.servers"] = self._controllers[node]
         return "".join(f"{name}={value}\n" for name, value in properties.items())
 
     def _wait_until_serving(self, root: Path) -> None:

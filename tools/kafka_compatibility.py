@@ -22,6 +22,8 @@ NOTES = {
     "FindCoordinator": "groups and transactional ids",
     "WriteTxnMarkers": "only aborts, for administrators",
     "UpdateFeatures": "changes only `barnabas.level`, the [cluster level](running.md#upgrade)",
+    "DescribeQuorum": "brokers are not among the observers; the listener of a voter is its native port",
+    "AddRaftVoter": "takes the addresses from the running observer, and always waits for the commit",
     "DescribeGroups": "classic groups only, as in Kafka 4",
     **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), "SECURITY_DISABLED without an authorizer"),
     "AlterClientQuotas": "of users and client ids",

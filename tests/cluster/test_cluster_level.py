@@ -99,5 +99,5 @@ def test_kafka_clients_see_and_raise_the_level_and_get_the_apis_of_it() -> None:
                 early.ask(request)
         assert client.ask(InitProducerIdRequest("t")).error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
         assert update(2) == ErrorCode.NONE
-        assert seen() == ({"barnabas.level": 2, "transaction.version": 2}, 12, 5)
+        assert seen() == ({"barnabas.level": 2, "transaction.version": 2, "kraft.version": 1}, 12, 5)
         assert client.ask(EndTxnRequest("t")).error_code == ErrorCode.NOT_COORDINATOR

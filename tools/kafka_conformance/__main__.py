@@ -171,7 +171,7 @@ def _answers_of_kafka(*, acls: bool) -> Answers:
     if acls:
         with authorizer.apache_kafka(properties) as addresses:
             return ask_as_users(*addresses, shown())
-    with ApacheKafka(properties=properties, heap="256M") as kafka:
+    with ApacheKafka(properties=properties, heap="256M", standalone=True) as kafka:
         return ask_all(kafka.bootstrap, kafka.bootstrap, shown())
 
 

@@ -24,7 +24,9 @@ MASKED = {
     *("cluster_id", "topic_id", "member_id", "leader", "producer_id", "session_id", "finalized_features_epoch"),
     *("port", "timestamp", "last_timestamp", "log_append_time_ms", "heartbeat_interval_ms"),
     *("transaction_start_time_ms", "log_dir", "total_bytes", "usable_bytes"),
+    *("replica_directory_id", "last_fetch_timestamp", "last_caught_up_timestamp"),
 }
+MASKED_IN_QUORUM = {"high_watermark", "log_end_offset", "leader_epoch"}  # the metadata logs have other records
 NAMES = ("name", "topic", "group_id", "resource_name", "api_key", "transactional_id")
 
 
@@ -50,7 +52,7 @@ def comparable(value: object, prefix: str) -> object:
 
 def _field(structure: Schema, name: str, prefix: str) -> object:
     value = getattr(structure, name)
-    if name in MASKED:
+    if name in MASKED or (name in MASKED_IN_QUORUM and type(structure).__module__.endswith(".describe_quorum")):
         absent = value in (None, "", -1, bytes(16)) or (value == 0 and name != "producer_id")
         return (None if isinstance(value, bytes) else value) if absent else "set"
     if name == "records" and value is not None:

@@ -37,7 +37,7 @@ def apache_kafka(properties: dict[str, str]) -> Iterator[tuple[str, str]]:
         "listener.name.sasl_plaintext.plain.sasl.jaas.config": f"{module} required {users};",
     }
     with ApacheKafka(
-        properties=properties | CONFIGS | listeners, heap="256M", second_listener="SASL_PLAINTEXT"
+        properties=properties | CONFIGS | listeners, heap="256M", second_listener="SASL_PLAINTEXT", standalone=True
     ) as kafka:
         yield kafka.bootstrap, kafka.second_bootstrap
 

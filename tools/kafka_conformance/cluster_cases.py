@@ -6,6 +6,8 @@ from scene import EMPTY, UNKNOWN, VALID, WRONG, Cases, Fields, Scene
 
 TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
 DELETE, APPEND = 1, 2
+METADATA_LOG = "__cluster_metadata"
+DIRECTORY = bytes(range(16))
 
 
 def api_versions(scene: Scene, version: int) -> Cases:
@@ -23,6 +25,39 @@ def update_features(scene: Scene, version: int) -> Cases:
     yield UNKNOWN, request(scene.unknown)
     yield EMPTY, request("")
     yield WRONG, request(scene.unknown, -1)
+
+
+def describe_quorum(scene: Scene, version: int) -> Cases:
+    def request(name: str, *indexes: int) -> Fields:
+        return dict(topics=[dict(topic_name=name, partitions=[dict(partition_index=index) for index in indexes])])
+
+    yield from ((case, request(name, 0)) for case, name in scene.names(METADATA_LOG))
+    yield WRONG, request(METADATA_LOG, 1)
+    yield "two partitions", request(METADATA_LOG, 0, 1)
+    yield "no topic", dict(topics=[])
+
+
+def add_raft_voter(scene: Scene, version: int) -> Cases:
+    """No other controller runs, so the valid request names the voter that exists."""
+    listener = dict(name="CONTROLLER", host="127.0.0.1", port=1)
+    for case, fields in _voter_changes(scene):
+        yield case, dict(fields, timeout_ms=10_000, listeners=[listener])
+
+
+def remove_raft_voter(scene: Scene, version: int) -> Cases:
+    """The valid request names another directory than that of the only voter."""
+    yield from _voter_changes(scene)
+    yield "unknown voter", dict(cluster_id=None, voter_id=77, voter_directory_id=DIRECTORY)
+
+
+def _voter_changes(scene: Scene) -> Cases:
+    voter = scene.ask("DescribeQuorum", topics=[dict(topic_name=METADATA_LOG, partitions=[{}])])
+    request = dict(cluster_id=None, voter_id=voter.topics[0].partitions[0].leader_id, voter_directory_id=DIRECTORY)
+    yield VALID, request
+    yield UNKNOWN, dict(request, cluster_id=scene.unknown)
+    yield EMPTY, dict(request, cluster_id="")
+    yield WRONG, dict(request, voter_id=-1)
+    yield "no directory", dict(request, voter_directory_id=bytes(16))
 
 
 def describe_cluster(scene: Scene, version: int) -> Cases:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.transactions import TransactionRequest
+from ...actors.messages.voters import AddVoter
 from .api_keys import APIS
 from .codec import Header
 from .request_context import Handler, handler
@@ -68,9 +69,13 @@ SERVED = {  # API -> module in `apis`; the coroutine is named like the generated
     "SaslHandshake": "sasl",
     "SaslAuthenticate": "sasl",
     "UpdateFeatures": "features",
+    "DescribeQuorum": "quorum",
+    "AddRaftVoter": "quorum",
+    "RemoveRaftVoter": "quorum",
 }
 
 TRANSACTIONS_LEVEL = TransactionRequest.since_level
+VOTERS_LEVEL = AddVoter.since_level
 
 SINCE_LEVEL = {  # API -> the first version that needs a cluster level above 1, and this level
     "Produce": (12, TRANSACTIONS_LEVEL),
@@ -80,6 +85,8 @@ SINCE_LEVEL = {  # API -> the first version that needs a cluster level above 1, 
     "TxnOffsetCommit": (0, TRANSACTIONS_LEVEL),
     "DescribeTransactions": (0, TRANSACTIONS_LEVEL),
     "WriteTxnMarkers": (0, TRANSACTIONS_LEVEL),
+    "AddRaftVoter": (0, VOTERS_LEVEL),
+    "RemoveRaftVoter": (0, VOTERS_LEVEL),
 }
 """Below their level, these versions are neither advertised nor served."""
 

@@ -1,7 +1,7 @@
 """ApiVersions: returns the supported APIs and their versions. Every client sends this request first.
 
-The features in the response are the cluster level and `transaction.version`. Java's producer follows KIP-890 because of
-that feature alone, so it appears together with the versions of the requests that KIP-890 needs.
+The features in the response are the cluster level, `kraft.version` and `transaction.version`. Java's producer follows
+KIP-890 because of the last one alone, so it appears together with the versions of the requests that KIP-890 needs.
 """
 
 from __future__ import annotations
@@ -20,11 +20,12 @@ from ..messages.api_versions import (
     SupportedFeatureKey,
 )
 from ..request_context import RequestContext
-from ..supported_apis import TRANSACTIONS_LEVEL, shown
+from ..supported_apis import TRANSACTIONS_LEVEL, VOTERS_LEVEL, shown
 from ..wire import Records
 from .features import LEVEL_FEATURE
 
 TRANSACTIONS_FEATURE = "transaction.version"
+VOTERS_FEATURE = "kraft.version"  # 1: the voters can change (KIP-853)
 
 SOFTWARE_FROM = 3
 """The first version in which a client names its software."""
@@ -50,6 +51,9 @@ async def api_versions(request: ApiVersionsRequest, context: RequestContext) -> 
     if level >= TRANSACTIONS_LEVEL:
         response.supported_features.append(SupportedFeatureKey(TRANSACTIONS_FEATURE, 2, 2))
         response.finalized_features.append(FinalizedFeatureKey(TRANSACTIONS_FEATURE, 2, 2))
+    if level >= VOTERS_LEVEL:
+        response.supported_features.append(SupportedFeatureKey(VOTERS_FEATURE, 1, 1))
+        response.finalized_features.append(FinalizedFeatureKey(VOTERS_FEATURE, 1, 1))
     return response
 
 
