@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from ..actors.messages.admin import ConfigSynonym as ConfigSynonym
     from ..actors.messages.admin import LogDescription as LogDescription
     from ..actors.messages.admin import PartitionOutcome as PartitionOutcome
+    from ..actors.messages.admin import QuorumDescribed as QuorumDescribed
+    from ..actors.messages.admin import QuorumReplica as QuorumReplica
     from ..actors.messages.admin import Reassignment as Reassignment
     from ..actors.messages.describe_cluster import BrokerDescription as BrokerDescription
     from ..actors.messages.describe_cluster import Described as Described
@@ -87,6 +89,8 @@ _HOMES = {
     "Pattern": "..actors.messages.acls",
     "Permission": "..actors.messages.acls",
     "Producer": ".producer",
+    "QuorumDescribed": "..actors.messages.admin",
+    "QuorumReplica": "..actors.messages.admin",
     "Quota": "..actors.messages.security",
     "QuotaEntity": "..actors.messages.security",
     "Reassignment": "..actors.messages.admin",

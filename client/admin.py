@@ -10,6 +10,7 @@ from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcom
 from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
+from .admin_quorum import AdminQuorum
 from .admin_security import AdminSecurity
 from .admin_transactions import AdminTransactions
 from .arguments import ConfigValue
@@ -19,7 +20,7 @@ from .internals.signatures import checked
 
 
 @checked()
-class Admin(AdminGroups, AdminTransactions, AdminSecurity):
+class Admin(AdminGroups, AdminTransactions, AdminSecurity, AdminQuorum):
     """The blocking admin client. Several threads may share one. After a fork the child process needs a new one.
 
     `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `access` is the

@@ -15,6 +15,7 @@ from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .arguments import ConfigValue
 from .asyncio_admin_groups import AsyncAdminGroups
+from .asyncio_admin_quorum import AsyncAdminQuorum
 from .asyncio_admin_security import AsyncAdminSecurity
 from .asyncio_admin_transactions import AsyncAdminTransactions
 from .internals.admin_core import broker_name, config_changes
@@ -22,7 +23,7 @@ from .internals.signatures import checked
 
 
 @checked()
-class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity):
+class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity, AsyncAdminQuorum):
     """The admin client for asyncio. Arguments, results and exceptions are those of `Admin`.
 
     A client belongs to the event loop that first used it. After a fork the child process needs a new one. Cancelling a

@@ -85,6 +85,7 @@ _NUMBERS = {  # by the name of the parameter, or else by the last word of the na
     "broker": _whole(most=MAX_INT32),
     "bytes": _amount("bytes", 0),
     "bytes_per_s": _amount("bytes", 0),
+    "controller": _whole(least=0, most=MAX_INT32),
     "max_poll_interval": _seconds(0.001),
     "ms": _amount("milliseconds", 0),
     "offsets": _whole(least=0),
