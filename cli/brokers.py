@@ -187,11 +187,14 @@ def run_add(arguments: argparse.Namespace) -> int:
         await_process(formatted, launcher, node.id, launcher.start(node.id))
     with Admin(own_access(before)) as admin:
         for node in nodes:
-            _await(admin, node.id, fenced=False)
             address = formatted.config.node(node.id).address.removeprefix("tcp://")
-            print(f"broker {node.id} serves at {address}")
+            if node.is_broker:
+                _await(admin, node.id, fenced=False)
+            print(f"broker {node.id} serves at {address}" if node.is_broker else f"node {node.id} runs at {address}")
             if node.id in formatted.metrics:
                 print(f"it has its metrics at {formatted.metrics[node.id]}/metrics")
+            if node.is_controller:
+                print(f"`barnabas controller add {node.id}` lets its controller vote")
     print("it has no replicas yet: `barnabas reassign execute` moves some to it")
     return 0
 

@@ -105,6 +105,7 @@ def register(commands: Commands) -> None:
 
 def run_up(arguments: argparse.Namespace) -> int:
     from ..cluster.config.listeners import open_port_warning
+    from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.launch.supervisor import choosing_ports, stop
     from .common import kafka_ports
     from .common.output import say
@@ -128,11 +129,12 @@ def run_up(arguments: argparse.Namespace) -> int:
     formatted, launcher, started = choosing_ports(lambda: _start(config, opening=arguments.secure is False))
     try:
         gone = {report.node for report in started.ended}
+        advice = [sentence for node, sentence in voter_advice(formatted).items() if node not in gone]
         for node in formatted.config.nodes:
             if node.id not in gone:
                 place = formatted.registry if node.is_registry else node.address.removeprefix("tcp://")
                 print(f"node {node.id}: {' and '.join(node.actors)} at {place}")
-        for trouble in started.troubles:
+        for trouble in (*started.troubles, *advice):
             say(trouble)
         if started.serving:
             _create_topics(formatted)
@@ -313,6 +315,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
     from ..cluster.directory.discovery import existing
     from ..cluster.directory.process_registry import failure_of, living
     from ..cluster.directory.registry_status import read_registry_status
+    from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.workloads.status import read_statuses
     from .common.kafka_ports import port_of, with_protocol
     from .common.output import as_json, table
@@ -330,6 +333,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
 
         with Admin([node.address for node in asked], access=own_access(formatted)) as admin:
             full = _full(admin, [node.id for node in asked])
+    advice = voter_advice(formatted)
     rows = []
     for node in formatted.config.nodes:
         process = alive.get(node.id)
@@ -346,6 +350,7 @@ def run_ps(arguments: argparse.Namespace) -> int:
                 **({"workload": workloads.get(node.id)} if node.has_workload else {}),
                 **({"registry": None if process is None else registry} if node.is_registry else {}),
                 **({"metrics": formatted.metrics[node.id]} if node.metrics else {}),
+                **({"advice": advice[node.id]} if node.id in advice else {}),
                 "disk_full": node.id in full,
                 "cluster": formatted.config.cluster.name,
                 "listeners": [port_of(formatted, each)._asdict() for each in formatted.listeners_of(node)],
@@ -378,6 +383,8 @@ def run_ps(arguments: argparse.Namespace) -> int:
             print(f"registry {row['node']} {registry.sentence()}")
         if row["reason"] is not None:
             print(row["reason"])
+    for sentence in advice.values():
+        print(sentence)
     return 0
 
 

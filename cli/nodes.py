@@ -64,6 +64,7 @@ def register(commands: Commands) -> None:
     node.add_argument("--data", metavar="DIR", help="data directory (default: as in the cluster file)")
     node.add_argument("--format", action="store_true", help="create the node's data directory, and end")
     node.add_argument("--cluster-id", metavar="ID", help="with --format: the same id for all nodes; `new` creates one")
+    node.add_argument("--join", action="store_true", help="with --format: the cluster has run before")
     node.add_argument(
         "--make-secrets",
         action="store_true",
@@ -106,27 +107,32 @@ def run_kill(arguments: argparse.Namespace) -> int:
 
 def run_restart(arguments: argparse.Namespace) -> int:
     formatted, node, process = _one(arguments)
-    from ..cluster.directory.formatting import refuse_if_in_use
+    from ..cluster.directory.formatting import check_directory, identity_in, refuse_if_in_use
     from ..cluster.directory.process_registry import STOP_PATIENCE, forget, supervisor_of, terminate
+    from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.restart_policy import await_restart
     from ..cluster.launch.startup import await_process
     from ..cluster.launch.supervisor import start_links
     from ..cluster.node.process import run_forked
 
+    directory = formatted.config.data_of(node)
     supervisor = supervisor_of(formatted.directory)
     launcher = ForkServer(formatted, run_forked)
     if supervisor is None:
         start_links(formatted, launcher)  # the node needs the proxy to hand over its partitions
     terminate([] if process is None else [process], STOP_PATIENCE)
     if supervisor is not None and formatted.config.restarts(node):
+        check_directory(node, directory, identity_in(node, directory), formatted.cluster_id, formatted)
         pid = await_restart(formatted, node, supervisor, 0 if process is None else process.pid).pid
     else:
-        refuse_if_in_use(node, formatted.config.data_of(node))
+        refuse_if_in_use(node, directory)
         forget(formatted.directory)
         pid = launcher.start(node.id)
         await_process(formatted, launcher, node.id, pid)
     print(f"node {node.id} runs as process {pid} at {node.address.removeprefix('tcp://')}")
+    if advice := voter_advice(formatted).get(node.id):
+        print(advice)
     return 0
 
 
@@ -137,13 +143,28 @@ def restart_command(directory: Path, node: int) -> "Command":
     return python_module("cli.main", "restart", str(node), "--data", str(directory))
 
 
+def restart_in_a_child(directory: Path, node: int) -> None:
+    """Run `restart_command`, and wait for it. Raises ClusterRefused."""
+    import subprocess
+
+    from ..cluster.directory.layout import ClusterRefused
+
+    command = restart_command(directory, node)
+    done = subprocess.run(**command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise ClusterRefused(done.stderr.strip().removeprefix("barnabas: "))
+
+
 def run_node(arguments: argparse.Namespace) -> int:
     from ..cluster.config.loading import load
     from ..cluster.directory.formatting import new_id
-    from ..cluster.launch.standalone_node import format_node, formatted_node
+    from ..cluster.directory.stored_voters import voter_advice
+    from ..cluster.launch.standalone_node import format_node, formatted_node, refuse_late_founder
 
     if arguments.format != (arguments.cluster_id is not None):
         raise WrongUsage("give both --format and --cluster-id ID, or neither")
+    if arguments.join and arguments.cluster_id in (None, "new"):
+        raise WrongUsage("--join needs --format and the --cluster-id of the cluster that exists")
     config = load(arguments.config, secure=False if arguments.no_secure else None)
     if arguments.data is not None:
         config = config.with_data(arguments.data)
@@ -154,9 +175,13 @@ def run_node(arguments: argparse.Namespace) -> int:
             return 0
     if arguments.format:
         cluster_id: str = arguments.cluster_id
-        formatted = format_node(config, node_id, new_id() if cluster_id == "new" else cluster_id)
+        if cluster_id != "new" and not arguments.join:
+            refuse_late_founder(config, node_id, cluster_id)
+        formatted = format_node(config, node_id, new_id() if cluster_id == "new" else cluster_id, join=arguments.join)
         place = formatted.config.data_of(formatted.config.node(node_id))
         print(f"node {node_id} of cluster {formatted.cluster_id} has its data in {place}")
+        if arguments.join and (advice := voter_advice(formatted).get(node_id)):
+            print(f"start it; {advice}")
         return 0
     return run_in_foreground(
         formatted_node(config, node_id, opening=arguments.no_secure), node_id, log=json_log(arguments, node_id)

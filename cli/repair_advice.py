@@ -105,8 +105,8 @@ def _sentence(node: str, directory: str, others: list[str], data: str | None, fi
         return "nothing: the broker creates this file again"
     if directory == METADATA:
         return (
-            f"keep {node} down: its vote is lost, and with older data it might vote twice; the cluster "
-            "works while a majority of its controllers is up"
+            f"move the directory {node} away, start the cluster, and run `barnabas controller replace` for this node; "
+            "never restore a copy, with which it might vote twice"
         )
     topic, _, partition = directory.rpartition("-")
     if others:

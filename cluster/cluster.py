@@ -42,12 +42,14 @@ from .config.overrides import (
     with_topics,
 )
 from .config.settings import Faults, Library, Like, LinkKind, Mechanism
+from .directory.discovery import existing
 from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
 from .directory.own_secrets import own_access
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
 from .directory.securing import is_secure
 from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
 from .launch.readiness import await_committed, await_failover, await_in_sync, loaded_groups
+from .launch.scaling import renewed
 from .launch.start_topics import create_all, has_work
 from .launch.startup import can_serve
 from .launch.supervisor import choosing_ports, prepare
@@ -505,6 +507,23 @@ class Cluster:
         """
         self._running_backend(*nodes).restart(nodes)
 
+    def replace_controller(self, node: int) -> None:
+        """Give a controller an empty disk, and return when it votes again. Its broker then copies its records from the
+        other replicas. A running node is killed first. Raises ClusterRefused if the others cannot serve without it.
+        """
+        backend = self._running_backend(node)
+        if not (config := self.formatted.config.node(node)).is_controller:
+            raise ClusterRefused(f"node {node} is no controller.")
+        if not can_serve(self.formatted, set(backend.running()) - {node}):
+            raise ClusterRefused(f"the cluster cannot serve without node {node}, so its disk stays.")
+        if node in backend.alive():
+            backend.kill(node)
+        shutil.rmtree(self.formatted.config.data_of(config), ignore_errors=True)
+        renewed(self.formatted, config)
+        self.formatted.directories.update(existing(self.directory).directories)  # the backend shares them
+        backend.start([node])
+        self._own_admin().replace_controller(node)
+
     def isolate(self, node: int) -> None:
         """Block all traffic between this node and the other nodes, in both directions. Clients still reach the node.
 
@@ -566,7 +585,7 @@ class Cluster:
         total = sum(as_amount(name, amount, 0, FOREVER) * unit for name, (amount, unit) in parts.items())
         control, running = self._time_control(), self._running_backend().running()
         dead = set(self.nodes) - set(self.alive())
-        if dead and can_serve(self.formatted.config, running):
+        if dead and can_serve(self.formatted, running):
             await_failover(self._own_admin(), dead, running)  # only a leader deletes records
         control.advance(round(total * 1000), sessions=sessions)
 

@@ -25,7 +25,7 @@ class DirectoryIdentity(msgspec.Struct, frozen=True):
     cluster_id: str
     node_id: int
     directory_id: str
-    voters: tuple[int, ...] = ()
+    voters: tuple[int, ...] = ()  # the controllers of the first start; empty for a controller that joined later
     level: int = FORMAT_OF_LEVEL[1]  # the stored format; it rises when the node applies a higher cluster level
 
 
@@ -72,19 +72,12 @@ def write_identity(disk: Disk, identity: DirectoryIdentity) -> Generation:
     )
 
 
-def check_identity(found: DirectoryIdentity, *, cluster_id: str, node_id: int, voters: tuple[int, ...]) -> None:
-    """Raise ForeignDirectory if the directory belongs to another cluster or node, or if the list of voters has
-    changed.
-    """
+def check_identity(found: DirectoryIdentity, *, cluster_id: str, node_id: int) -> None:
+    """Raise ForeignDirectory if the directory belongs to another cluster or node."""
     if found.cluster_id != cluster_id:
         raise ForeignDirectory(f"the directory belongs to cluster {found.cluster_id}, this is cluster {cluster_id}")
     if found.node_id != node_id:
         raise ForeignDirectory(f"the directory belongs to node {found.node_id}, this is node {node_id}")
-    if sorted(found.voters) != sorted(voters):
-        raise ForeignDirectory(
-            f"the directory was made for the controllers {sorted(found.voters)}, the config has {sorted(voters)}: "
-            "the controllers of a cluster cannot be changed"
-        )
 
 
 class CleanShutdown(msgspec.Struct, frozen=True):

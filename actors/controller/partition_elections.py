@@ -46,6 +46,7 @@ class Restart(msgspec.Struct, frozen=True):
     same_boot: bool  # the machine has not rebooted, so its page cache has survived
     clean: bool  # the broker stopped cleanly in its last broker epoch
     recovered: dict[Partition, RecoveredReplica]
+    after_recovery: bool = False  # the first start since a recovery of the quorum, which put all replicas in the ELR
 
     def proves(self, partition: Partition, durability: str) -> bool:
         """Whether the replica still has all records that were committed while it was in the ISR or ELR.
@@ -65,7 +66,7 @@ class Restart(msgspec.Struct, frozen=True):
         """
         found = self.recovered.get(partition)
         uncut = found is not None and not found.cut
-        if (self.clean or self.same_boot) and uncut:
+        if (self.clean or self.same_boot) and uncut and not self.after_recovery:
             return None
         return Claim(broker, -1, 0) if found is None else Claim(broker, found.epoch, found.end)
 

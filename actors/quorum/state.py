@@ -13,7 +13,10 @@ from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 
 PATH = "metadata/quorum-state"
 LEVEL = 1
-MUST_NOT_VOTE = ", and without it this controller might vote twice: leave the node off, and never restore its files"
+MUST_NOT_VOTE = (
+    ", and without it this controller might vote twice: never restore its files, but move its data directory away and "
+    "run `barnabas controller replace`"
+)
 
 
 class QuorumState(msgspec.Struct, frozen=True):

@@ -192,21 +192,16 @@ def run_heal(arguments: argparse.Namespace) -> int:
 
 def _injector(arguments: argparse.Namespace) -> "FaultInjector":
     """Return the injector for the cluster of the data directory. It starts nodes as `barnabas restart` does."""
-    import subprocess
 
     from ...cluster.directory.discovery import existing
-    from ...cluster.directory.layout import ClusterRefused
     from ...cluster.faults.injector import FaultInjector
-    from ..nodes import restart_command
+    from ..nodes import restart_in_a_child
 
     formatted = existing(data_of(arguments))
 
     def start(nodes: Sequence[int]) -> None:
         for node in nodes:
-            command = restart_command(formatted.directory, node)
-            done = subprocess.run(**command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-            if done.returncode:
-                raise ClusterRefused(done.stderr.strip().removeprefix("barnabas: "))
+            restart_in_a_child(formatted.directory, node)
 
     return FaultInjector(formatted, start)
 

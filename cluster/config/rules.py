@@ -218,11 +218,8 @@ def _workloads(config: ClusterConfig) -> Iterator[Problem]:
 def _quorum(config: ClusterConfig) -> Iterator[Problem]:
     if not config.brokers:
         yield Problem(("node", 0, "actors"), "no node hosts a broker, expected at least one")
-    count = len(config.controllers)
-    if count not in (1, 3, 5):
-        last = max((index for index, node in enumerate(config.nodes) if node.is_controller), default=0)
-        hosts = "no node hosts a controller" if count == 0 else f"{count} nodes host a controller"
-        yield Problem(("node", last, "actors"), f"{hosts}, expected 1, 3 or 5")
+    if not config.controllers:
+        yield Problem(("node", 0, "actors"), "no node hosts a controller, expected at least one")
 
 
 def _topics(config: ClusterConfig) -> Iterator[Problem]:

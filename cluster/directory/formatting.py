@@ -2,13 +2,13 @@
 
     formatted = format_cluster(config)         # chooses ports and writes identities, or raises ClusterRefused
 
-The first `barnabas up` writes an identity into each node's directory: the cluster, the node, and the voters
+The first `barnabas up` writes an identity into each node's directory: the cluster, the node, and the founders
 (`storage.identity`). It also writes `DATA/cluster.json`, the configuration with the chosen ports, so that after a
 restart the nodes listen where clients expect them.
 
-Later starts compare the identities. They refuse the directory of another cluster or node, and a changed list of voters.
-They also refuse a voter's directory that has lost its identity, because this voter might vote twice. Times, defaults
-and the number of brokers may change between two starts.
+Later starts compare the identities, and refuse the directory of another cluster or node. A controller whose directory
+is empty does not start: its disk may only not be mounted. Times, defaults and nodes may change between two starts, but
+the voters do not: a new controller gets a directory with which it only observes, until a command adds it.
 """
 
 import fcntl
@@ -47,8 +47,12 @@ from .layout import (
     read_formatted,
     write_formatted,
 )
+from .moved_addresses import record_move
 from .rotating_log import OLD_LOG_FILES
+from .stored_voters import logged_voters
 
+_GONE = format_uuid(bytes(16))  # the id of a founder's directory that no longer exists
+_IF_LOST = "; if that is lost, "
 _OURS = {  # files that a directory may have before it has an identity
     *(LOG_FILE, *OLD_LOG_FILES, EVENTS_FILE, OLD_EVENTS_FILE),
     *RESERVED,
@@ -73,36 +77,53 @@ def format_cluster(config: ClusterConfig) -> FormattedCluster:
     directory = Path(config.cluster.data).absolute()
     config = config.with_data(str(directory))
     stored = read_formatted(directory)
-    voters = tuple(sorted(node.id for node in config.controllers))
     if stored is None:
         found = {node.id: identity_in(node, config.data_of(node)) for node in config.nodes}
         cluster_id = _cluster_id(config, found)
         for node in config.nodes:
-            check_directory(node, config.data_of(node), found[node.id], cluster_id, voters, None)
+            check_directory(node, config.data_of(node), found[node.id], cluster_id, None)
+        known = [identity.voters for identity in found.values() if identity is not None]
+        first = max(known, default=tuple(sorted(node.id for node in config.controllers)), key=len)
     else:
-        found = _usable(config, stored, voters)
-        cluster_id = stored.cluster_id
+        refuse_other_controllers(config, stored)
+        found, cluster_id, first = _usable(config, stored), stored.cluster_id, ()
     directories: dict[int, str] = {} if stored is None else dict(stored.directories)
+    founders = dict.fromkeys(first, _GONE) if stored is None else stored.founders
     for node in config.nodes:
         if node.id not in found:
             continue  # the node itself reports why it cannot start, see `claim_directory`
         identity = found[node.id]
         if identity is None:
-            identity = DirectoryIdentity(cluster_id, node.id, new_id(), voters)
+            identity = (
+                DirectoryIdentity(cluster_id, node.id, new_id(), first)
+                if stored is None
+                else later_identity(stored, node)
+            )
             make_identity(config.data_of(node), identity)
         directories[node.id] = identity.directory_id
+        if node.id in first and node.id in identity.voters:
+            founders[node.id] = identity.directory_id
     asked, config = config, chosen_ports(config, None if stored is None else stored.config)
     links = link_ports(config, None if stored is None else stored.links)
     formatted = FormattedCluster(
-        cluster_id, config, directories, links=links, free=free_addresses(asked, config), wanted_level=config.level
+        cluster_id,
+        config,
+        directories,
+        links=links,
+        free=free_addresses(asked, config),
+        wanted_level=config.level,
+        first_voters=founders,
+        once_changed=stored is not None and stored.once_changed,
     )
+    if stored is not None and not {node.address for node in stored.config.brokers} & {
+        node.address for node in config.nodes
+    }:
+        record_move(stored.config, formatted)  # the original of a copy may listen at the old addresses
     write_formatted(formatted)
     return formatted
 
 
-def _usable(
-    config: ClusterConfig, stored: FormattedCluster, voters: tuple[int, ...]
-) -> dict[int, DirectoryIdentity | None]:
+def _usable(config: ClusterConfig, stored: FormattedCluster) -> dict[int, DirectoryIdentity | None]:
     """Return the identities of all usable directories. Raises ClusterRefused if their nodes alone could not serve."""
     found: dict[int, DirectoryIdentity | None] = {}
     refusals: list[ClusterRefused] = []
@@ -110,16 +131,56 @@ def _usable(
         directory = config.data_of(node)
         try:
             identity = identity_in(node, directory)
-            check_directory(node, directory, identity, stored.cluster_id, voters, stored)
+            check_directory(node, directory, identity, stored.cluster_id, stored)
         except ClusterRefused as refusal:
             refusals.append(refusal)
         else:
             found[node.id] = identity
-    if is_majority(found, voters) and any(node.id in found for node in config.brokers):
+    if not any(node.id in found for node in config.brokers):
+        raise _no_start(refusals[0], config, found)
+    here = {node.id: identity.directory_id for node in config.controllers if (identity := found.get(node.id))}
+    if not refusals and here == {node.id: stored.directories.get(node.id) for node in stored.config.controllers}:
         return found
-    if isinstance(refusals[0], LostDirectory):
-        raise ClusterRefused(f"{refusals[0]} Without it, only a new cluster in another data directory can start.")
-    raise refusals[0]
+    voters = logged_voters(config) or stored.founders
+    missing = sorted(voter for voter in voters if here.get(voter) != voters[voter])
+    if is_majority(voters.keys() - missing, voters):
+        return found
+    if refusals:
+        raise _no_start(refusals[0], config, found)
+    raise ClusterRefused(
+        f"the controllers {sorted(voters)} vote in the cluster in {stored.directory}, and the configuration lacks "
+        f"{missing} or their data: put them back, or start a new cluster with another data directory."
+    )
+
+
+def _no_start(
+    refusal: ClusterRefused, config: ClusterConfig, found: dict[int, DirectoryIdentity | None]
+) -> ClusterRefused:
+    """A replacement needs a majority, so the advice for a lost directory is another one if the cluster cannot start."""
+    if not isinstance(refusal, LostDirectory):
+        return refusal
+    way_out = "only a new cluster in another data directory can start"
+    if any(found.get(node.id) for node in config.controllers):
+        way_out = "the controllers have no majority, and `barnabas controller recover` shows what can be saved"
+    return ClusterRefused(f"{str(refusal).partition(_IF_LOST)[0]}. Without it, {way_out}.")
+
+
+def refuse_other_controllers(config: ClusterConfig, stored: FormattedCluster) -> None:
+    """Raise ClusterRefused if the controllers have changed in a cluster that must stay at level 1."""
+    before, now = ([node.id for node in each.controllers] for each in (stored.config, config))
+    if config.level == 1 and set(before) != set(now):
+        raise ClusterRefused(
+            f"the cluster in {stored.directory} has the controllers {sorted(before)}, the configuration has "
+            f"{sorted(now)}: at cluster level 1 the controllers cannot be changed, so put them back or remove `level` "
+            "from [cluster]."
+        )
+
+
+def later_identity(formatted: FormattedCluster, node: NodeConfig) -> DirectoryIdentity:
+    """Return an identity for an empty directory in a cluster that exists. No controller votes with it yet."""
+    joins = node.is_controller or node.id in formatted.founders
+    founders = () if joins else tuple(sorted(formatted.founders))  # release 0.2.0 compares them with its file
+    return DirectoryIdentity(formatted.cluster_id, node.id, new_id(), founders)
 
 
 def new_id() -> str:
@@ -154,54 +215,42 @@ def _cluster_id(config: ClusterConfig, found: dict[int, DirectoryIdentity | None
 
 
 def check_directory(
-    node: NodeConfig,
-    directory: Path,
-    found: DirectoryIdentity | None,
-    cluster_id: str,
-    voters: tuple[int, ...],
-    stored: FormattedCluster | None,
+    node: NodeConfig, directory: Path, found: DirectoryIdentity | None, cluster_id: str, stored: FormattedCluster | None
 ) -> None:
-    expected = None if stored is None else stored.directories.get(node.id)
+    """Raise ClusterRefused if the directory is of another node, or if a controller of `stored` has lost its own."""
     if found is None:
-        if stored is not None and voters != _voters(stored):
-            raise ClusterRefused(
-                f"the cluster in {stored.directory} was made with the controllers {list(_voters(stored))}, the "
-                f"configuration has {list(voters)}: the controllers of a cluster cannot be changed, so put them back "
-                "or start a new cluster with another data directory."
+        if stored is not None and node.id in stored.directories and node.is_controller:
+            first = (
+                ""
+                if stored.here is None
+                else f"format it with `--format --cluster-id {cluster_id} --join`, start it, and "
             )
-        if expected is not None and node.is_controller:
             raise LostDirectory(
                 f"the data directory of node {node.id}, {directory}, is empty, but this controller has voted before: "
-                "mount its disk, or else leave the node off: with an older copy of its data it might vote twice."
+                f"mount its disk{_IF_LOST}{first}run `barnabas controller replace {node.id}`."
             )
         return
     try:
-        check_identity(found, cluster_id=cluster_id, node_id=node.id, voters=voters)
+        check_identity(found, cluster_id=cluster_id, node_id=node.id)
     except ForeignDirectory as error:
         raise ClusterRefused(
             f"the data directory of node {node.id}, {directory}, cannot be used: {error}; choose another data "
             "directory, or the configuration that made this one."
         ) from None
-    if expected is not None and found.directory_id != expected and node.is_controller:
-        raise LostDirectory(
-            f"the data directory of node {node.id}, {directory}, is not the one in which this controller has voted "
-            f"before (its id is {found.directory_id}, expected {expected}): mount that one."
-        )
 
 
 def claim_directory(formatted: FormattedCluster, node_id: int) -> FormattedCluster:
     """Check the data directory of a node one last time, immediately before the node starts.
 
     If the directory of a broker is empty, it does not have the data of the earlier directory, so it gets a new
-    identity. An empty directory of a controller is refused, because the controller might vote a second time.
+    identity. An empty directory of a controller is refused: a person decides that it is lost.
     """
     node = formatted.config.node(node_id)
     directory = formatted.config.data_of(node)
-    voters = _voters(formatted)
     found = identity_in(node, directory)
-    check_directory(node, directory, found, formatted.cluster_id, voters, formatted)
+    check_directory(node, directory, found, formatted.cluster_id, formatted)
     if found is None:
-        found = DirectoryIdentity(formatted.cluster_id, node_id, new_id(), voters)
+        found = later_identity(formatted, node)
         make_identity(directory, found)
     return msgspec.structs.replace(formatted, directories={**formatted.directories, node_id: found.directory_id})
 
@@ -218,10 +267,6 @@ def refuse_if_in_use(node: NodeConfig, directory: Path) -> None:
                 f"the data directory of node {node.id}, {directory}, is in use by process {lock.read(32).strip()}: "
                 "stop it first, or choose another data directory."
             ) from None
-
-
-def _voters(stored: FormattedCluster) -> tuple[int, ...]:
-    return tuple(sorted(node.id for node in stored.config.controllers))
 
 
 def identity_in(node: NodeConfig, directory: Path) -> DirectoryIdentity | None:

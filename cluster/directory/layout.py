@@ -54,6 +54,23 @@ class FormattedCluster(msgspec.Struct, frozen=True):
     free: tuple[str, ...] = ()  # addresses with automatically chosen ports; another start may choose others
     # The cluster level for which all nodes were last started together. A node that is started alone does not change it.
     wanted_level: int = 1
+    first_voters: dict[int, str] | None = None  # see `founders`; None: release 0.2.0 wrote the file
+    once_changed: bool = False  # an earlier configuration had other controllers than the founders
+
+    @property
+    def founders(self) -> dict[int, str]:
+        """The directory ids of the controllers of the first start. They never change, and they vote until the metadata
+        log names other voters. Empty on a machine that has only joined the cluster.
+        """
+        if self.first_voters is not None:
+            return self.first_voters
+        return {node.id: self.directories.get(node.id, "") for node in self.config.controllers}
+
+    @property
+    def as_founded(self) -> bool:
+        """Whether the founders have always been the only controllers of the configuration."""
+        listed = {node.id: self.directories.get(node.id) for node in self.config.controllers}
+        return listed == self.founders and not self.once_changed
 
     @property
     def directory(self) -> Path:
@@ -145,6 +162,7 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
         ) from None
     if formatted.level != LEVEL:
         raise ClusterRefused(f"{path} has level {formatted.level}, this version knows {LEVEL}: use a newer version.")
+    formatted = replace(formatted, first_voters=formatted.founders, once_changed=not formatted.as_founded)
     moved = str(directory.absolute())  # the user may have moved the whole directory
     config = replace(
         formatted.config,

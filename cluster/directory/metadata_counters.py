@@ -19,6 +19,7 @@ from ...actors.metadata.image import ImpossibleRecord, MetadataImage, load_lates
 from ...actors.metadata.snapshot import write_snapshot
 from ...actors.quorum import state as quorum_state
 from ...actors.quorum.log import DIRECTORY
+from ...storage.disk.files import FileReader
 from ...storage.disk.interface import StorageError, flush_now
 from ...storage.disk.real import RealDisk
 from ...storage.records.batch import InvalidBatch, iter_headers
@@ -31,7 +32,7 @@ fork can be restored into another.
 
 
 def newest_image(config: ClusterConfig) -> MetadataImage:
-    """Return the metadata of the controller that would win an election. No controller may be running."""
+    """Return the metadata of the controller that would win an election."""
     return _images(config)[-1]
 
 
@@ -57,19 +58,20 @@ def advance_counters(config: ClusterConfig, replaced: MetadataImage) -> None:
 
 def _images(config: ClusterConfig) -> list[MetadataImage]:
     """Return the metadata of each controller, the newest last."""
-    images = (_image_in(config.data_of(node)) for node in config.controllers)
+    images = (image_in(config.data_of(node))[0] for node in config.controllers)
     return sorted(images, key=lambda image: (image.controller_epoch, image.end))
 
 
-def _image_in(directory: Path) -> MetadataImage:
-    """Return the metadata of one controller, as far as it can be read: a test may have damaged its files."""
+def image_in(directory: Path) -> tuple[MetadataImage, bool]:
+    """Return the metadata of one controller, as far as it can be read, and whether that is all of it."""
     image = MetadataImage()
-    with suppress(OSError, StorageError, InvalidBatch, ImpossibleRecord), closing(RealDisk(directory)) as disk:
-        image, _ = load_latest(disk)
+    with suppress(OSError, StorageError, InvalidBatch, ImpossibleRecord):
+        image, _ = load_latest(FileReader(directory))
         for segment in sorted((directory / DIRECTORY).glob("*.log")):
             data = memoryview(segment.read_bytes())
             for position, header in iter_headers(data):
                 if header.base_offset >= image.end:
                     [(offset, _, records)] = decode_batches(data[position : position + header.size])
                     image.apply(records, offset)
-    return image
+        return image, True
+    return image, False

@@ -17,14 +17,14 @@ MOVED = f"{RUN}/moved.json"
 def record_move(before: ClusterConfig, formatted: FormattedCluster) -> None:
     """Note that the data of this cluster comes from nodes with the addresses in `before`."""
     now = {node.id: node.address for node in formatted.config.nodes}
-    moved = {node.address: now[node.id] for node in before.brokers}
+    moved = {node.address: now[node.id] for node in before.brokers if node.id in now}
     path = formatted.directory / MOVED
     path.parent.mkdir(exist_ok=True)
     path.write_bytes(msgspec.json.encode(moved))
 
 
 def is_copy(formatted: FormattedCluster) -> bool:
-    """Whether the data of this cluster comes from a snapshot."""
+    """Whether the data of this cluster comes from a snapshot, or from a start with other ports."""
     return (formatted.directory / MOVED).exists()
 
 

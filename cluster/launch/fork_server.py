@@ -101,6 +101,13 @@ class ForkServer:
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
+    def follow_changes(self) -> None:
+        """Take over the nodes and roles that commands have changed since this launcher was created."""
+        with suppress(ClusterRefused):  # the nodes can run without the file
+            stored = read_formatted(self.formatted.directory)
+            if stored is not None and stored.cluster_id == self.formatted.cluster_id:
+                self.formatted = stored
+
     def _fork(self, node: int) -> int:
         if node != LINKS:
             release_for_start(str(self.formatted.config.data_of(self.formatted.config.node(node))))

@@ -102,8 +102,10 @@ class Supervision:
         node = report.node
         who = "the proxy of the links" if node == LINKS else f"node {node}"
         how = f"{who} ended: {report.text or 'in good order'}"
-        config = self._formatted.config
-        if not (node == LINKS or config.restarts(config.node(node))) or stopping(self._formatted.directory):
+        self._launcher.follow_changes()
+        config = self._launcher.formatted.config
+        restarts = node == LINKS or any(each.id == node and config.restarts(each) for each in config.nodes)
+        if not restarts or stopping(self._formatted.directory):
             self._say(how)
             return
         lived = monotonic() - self._started_at[node]
@@ -115,8 +117,9 @@ class Supervision:
         now = monotonic()
         for node in sorted(node for node, due in self._restart_at.items() if due <= now):
             del self._restart_at[node]
-            if self._lives(node):
-                continue  # another process has already started it
+            self._launcher.follow_changes()
+            if self._lives(node) or node not in (LINKS, *(each.id for each in self._launcher.formatted.config.nodes)):
+                continue  # another process has already started it, or has removed it
             self._started_at[node] = now
             self._launcher.start(node)
 
@@ -126,6 +129,11 @@ class Supervision:
         return any(process.node == node for process in living(self._formatted.directory))
 
     def _hasten(self) -> None:
+        """Also start the nodes that a command has added: only `_start_due` knows whether they run."""
+        self._launcher.follow_changes()
+        config = self._launcher.formatted.config
+        added = [node.id for node in config.nodes if config.restarts(node) and node.id not in self._started_at]
+        self._restart_at.update(dict.fromkeys(added, 0.0))
         for node in self._restart_at:
             self._restart_at[node] = 0.0
 
@@ -140,7 +148,7 @@ def await_restart(formatted: FormattedCluster, node: NodeConfig, supervisor: Nod
     deadline = monotonic() + START_TIMEOUT
     while monotonic() < deadline and supervisor.signal(signal.SIGUSR1):
         for process in living(formatted.directory):
-            if process.node == node.id and process.pid != before and _listens(node.endpoint):
+            if process.node == node.id and process.pid != before and listens(node.endpoint):
                 return process
         time.sleep(AGAIN)  # there is no event when another process writes a record
     log = formatted.config.data_of(node) / LOG_FILE
@@ -148,7 +156,8 @@ def await_restart(formatted: FormattedCluster, node: NodeConfig, supervisor: Nod
     raise ClusterRefused(why or f"node {node.id} was not started again within {START_TIMEOUT:g} s: see {log}.")
 
 
-def _listens(endpoint: Endpoint) -> bool:
+def listens(endpoint: Endpoint) -> bool:
+    """Whether a process accepts connections at this address."""
     try:
         socket.create_connection((endpoint.host.strip("[]"), endpoint.port), timeout=AGAIN).close()
     except OSError:

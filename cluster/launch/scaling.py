@@ -1,11 +1,10 @@
-"""Adds brokers to a running cluster, and removes them.
+"""Adds nodes to a running cluster, removes them, and changes their roles.
 
     formatted = added(find(DATA), [another(formatted)])      # then start the new broker
     removed(DATA, 4, cluster_id)                             # after the cluster has unregistered the broker
 
-Only brokers can be added or removed: the controllers of a cluster are its voters, which stay the same. This module
-changes `DATA/cluster.json`, the identities of data directories, and the processes that run. The controllers decide
-which partitions move.
+This module changes `DATA/cluster.json`, the identities of data directories, and the processes that run. The controllers
+decide which partitions move, and who votes.
 """
 
 from collections.abc import Sequence
@@ -13,10 +12,10 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ...storage.identity import DirectoryIdentity
 from ..config.ports import free_addresses
 from ..config.settings import FREE_KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig
-from ..directory.formatting import check_directory, identity_in, make_identity, new_id
+from ..directory.discovery import existing
+from ..directory.formatting import check_directory, identity_in, later_identity, make_identity, refuse_other_controllers
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import STOP_PATIENCE, living, terminate
 from ..directory.securing import secure_directories
@@ -45,12 +44,9 @@ def newcomers(formatted: FormattedCluster, config: ClusterConfig) -> list[NodeCo
 
 def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> FormattedCluster:
     """Create the directories of new nodes, choose their ports, and add them to the cluster. Start them afterwards."""
-    if formatted.links is not None:
-        raise ClusterRefused(
-            "the nodes of this cluster speak to each other through a proxy, which cannot add a node while it runs: "
-            'stop the cluster, add the node to its file, and start it, or do without `links = "proxied"`.'
-        )
-    voters = tuple(sorted(node.id for node in formatted.config.controllers))
+    _refuse_proxy(formatted)
+    asked = replace(formatted.config, nodes=(*formatted.config.nodes, *nodes))
+    refuse_other_controllers(asked, formatted)
     directories = dict(formatted.directories)
     for node in nodes:
         if any(node.id == other.id for other in formatted.config.nodes):
@@ -62,25 +58,74 @@ def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> Formatted
                 f"node {node.id} would be a registry, not a broker: stop the cluster, and start it with this file or "
                 "with `barnabas up --registry`."
             )
-        if node.is_controller:
-            raise ClusterRefused(
-                f"node {node.id} would be a controller, but the controllers of a cluster cannot change: make it a "
-                'broker only, with `actors = ["broker"]`.'
-            )
         directory = formatted.config.data_of(node)
         identity = identity_in(node, directory)
-        check_directory(node, directory, identity, formatted.cluster_id, voters, None)
+        check_directory(node, directory, identity, formatted.cluster_id, None)
         if identity is None:
-            identity = DirectoryIdentity(formatted.cluster_id, node.id, new_id(), voters)
+            identity = later_identity(formatted, node)
             make_identity(directory, identity)
         directories[node.id] = identity.directory_id
-    asked = replace(formatted.config, nodes=(*formatted.config.nodes, *nodes))
     config = asked.with_ports()
     free = (*formatted.free, *free_addresses(asked, config))
     grown = replace(formatted, config=config, directories=directories, free=free)
     secure_directories(grown)
     write_formatted(grown)
     return grown
+
+
+def _refuse_proxy(formatted: FormattedCluster) -> None:
+    if formatted.links is not None:
+        raise ClusterRefused(
+            "the nodes of this cluster speak to each other through a proxy, which cannot add a node while it runs: "
+            'stop the cluster, add the node to its file, and start it, or do without `links = "proxied"`.'
+        )
+
+
+def with_controller(formatted: FormattedCluster, node_id: int) -> bool:
+    """Give this machine a controller with this id: as a new node that is a broker too, or beside the broker with this
+    id. Return whether anything has changed. The caller then starts or restarts the node.
+    """
+    node = next((node for node in formatted.config.nodes if node.id == node_id), None)
+    if node is None:
+        added(formatted, [replace(another(formatted, node_id), actors=("controller", "broker"))])
+        return True
+    if node.is_client:
+        raise ClusterRefused(
+            f"node {node_id} is a {node.actors[0]}, and cannot be a controller too: choose another id."
+        )
+    if node.is_controller:
+        return renewed(formatted, node)
+    _refuse_proxy(formatted)
+    _write_node(formatted, replace(node, actors=("controller", *node.actors)))
+    renewed(existing(formatted.directory), node)
+    return True
+
+
+def renewed(formatted: FormattedCluster, node: NodeConfig) -> bool:
+    """Give a node a new identity if its data directory is empty, and return whether it was."""
+    directory = formatted.config.data_of(node)
+    if identity_in(node, directory) is not None:
+        return False
+    identity = later_identity(formatted, node)
+    make_identity(directory, identity)
+    write_formatted(replace(formatted, directories={**formatted.directories, node.id: identity.directory_id}))
+    return True
+
+
+def without_controller(formatted: FormattedCluster, node: NodeConfig) -> None:
+    """Take a controller that no longer votes out of `cluster.json`. A node that is also a broker keeps running; any
+    other one is stopped. Its files stay.
+    """
+    if node.is_broker:
+        _write_node(formatted, replace(node, actors=("broker",)))
+        return
+    _drop(formatted, node.id)
+    terminate([process for process in living(formatted.directory) if process.node == node.id], STOP_PATIENCE)
+
+
+def _write_node(formatted: FormattedCluster, changed: NodeConfig) -> None:
+    nodes = tuple(changed if node.id == changed.id else node for node in formatted.config.nodes)
+    write_formatted(replace(formatted, config=replace(formatted.config, nodes=nodes)))
 
 
 def stopped(directory: Path, node_id: int, cluster_id: str) -> bool:
@@ -94,8 +139,7 @@ def stopped(directory: Path, node_id: int, cluster_id: str) -> bool:
     running = [process for process in living(formatted.directory) if process.node == node_id]
     if running and formatted.config.node(node_id).is_controller:
         raise ClusterRefused(
-            f"node {node_id} also runs a controller, and the controllers of a cluster cannot change: its broker has no "
-            "replicas, but stays in the cluster."
+            f"node {node_id} also runs a controller: remove that first, with `barnabas controller remove {node_id}`."
         )
     terminate(running, STOP_PATIENCE)
     return bool(running)
@@ -104,8 +148,11 @@ def stopped(directory: Path, node_id: int, cluster_id: str) -> bool:
 def removed(directory: Path, node_id: int, cluster_id: str) -> None:
     """Remove a broker from `cluster.json` after the cluster has unregistered it. Its files stay."""
     formatted = _here(directory, node_id, cluster_id)
-    if formatted is None or formatted.config.node(node_id).is_controller:
-        return
+    if formatted is not None and not formatted.config.node(node_id).is_controller:
+        _drop(formatted, node_id)
+
+
+def _drop(formatted: FormattedCluster, node_id: int) -> None:
     nodes = tuple(node for node in formatted.config.nodes if node.id != node_id)
     directories = {node: known for node, known in formatted.directories.items() if node != node_id}
     write_formatted(replace(formatted, config=replace(formatted.config, nodes=nodes), directories=directories))

@@ -6,16 +6,17 @@
 `barnabas up` formats all nodes at once, and stores the directory id of each. Nodes on several machines are formatted
 one by one, and cannot ask each other. So each of them gets the same cluster file and the same cluster id.
 
-Every voter must know the directory ids of all voters. Therefore these ids are computed from the cluster id. So a
-controller that has lost its directory must not be formatted again: it would get the same directory id, although it may
-have voted. `format_node` refuses this as long as DATA/cluster.json exists. The directory ids of other brokers are new
-with each formatting.
+The founders, the controllers of the first start, must know each other's directory ids. Therefore these ids are computed
+from the cluster id. So a founder that has lost its directory must not be formatted in the same way again: it would get
+the same directory id, although it may have voted. `format_node` refuses this as long as DATA/cluster.json exists. With
+`join`, a controller gets a random directory id, as brokers always do, and only observes until a command adds it.
 
 All machines of a secure cluster need a copy of the same DATA/secrets, so a node makes none unless it is alone.
 """
 
 import re
 import uuid
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 
@@ -27,17 +28,27 @@ from ...storage.uuids import format_uuid
 from ..config.addresses import free_ports
 from ..config.ports import kept_ports
 from ..config.settings import ClusterConfig, NodeConfig
-from ..directory.formatting import check_directory, identity_in, make_identity, new_id, refuse_if_in_use
+from ..directory.formatting import (
+    check_directory,
+    identity_in,
+    later_identity,
+    make_identity,
+    refuse_if_in_use,
+    refuse_other_controllers,
+)
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import links_of, living, supervisor_of
 from ..directory.securing import check_switch, need_secrets, secure_directories
 
+ASKING_S = 3.0
 _CLUSTER_ID = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,63}")
 _NAMESPACE = uuid.UUID("6f7d2a52-0f0b-4a2b-9a39-5a0c6f1f7a11")
 
 
-def format_node(config: ClusterConfig, node_id: int, cluster_id: str) -> FormattedCluster:
-    """Create the data directory of one node. Raises ClusterRefused if the node already has one, or may have had one."""
+def format_node(config: ClusterConfig, node_id: int, cluster_id: str, *, join: bool = False) -> FormattedCluster:
+    """Create the data directory of one node. Raises ClusterRefused if the node already has one, or is a controller
+    that has had one. With `join`, the cluster exists, and a controller is a new one or replaces a lost one.
+    """
     if _CLUSTER_ID.fullmatch(cluster_id) is None:
         raise ClusterRefused(
             f"{cluster_id!r} is not a cluster id, expected up to 64 letters, digits, dashes and underscores, or `new`."
@@ -67,21 +78,63 @@ def format_node(config: ClusterConfig, node_id: int, cluster_id: str) -> Formatt
             f"{stored.directory} belongs to cluster {stored.cluster_id}, not to {cluster_id}: give its id, or choose "
             "another data directory."
         )
-    if found is not None or known:  # the last formatting was interrupted, or the directory is lost
-        check_directory(node, directory, found, cluster_id, _voters(config), stored)
-    ids = {} if stored is None else dict(stored.directories)
-    for other in config.controllers:
-        ids.setdefault(other.id, voter_directory_id(cluster_id, other.id))
-    if not node.is_controller:
-        ids[node_id] = new_id() if found is None else found.directory_id
-    if found is None:
-        _make(config, directory, DirectoryIdentity(cluster_id, node_id, ids[node_id], _voters(config)))
+    if stored is not None:
+        refuse_other_controllers(config, stored)
+    if found is not None or (known and not join):  # the last formatting was interrupted, or the directory is lost
+        check_directory(node, directory, found, cluster_id, stored)
+    if found is not None:
+        first = found.voters
+    else:
+        first = () if join else tuple(sorted(other.id for other in config.controllers))
+    founders = {other: voter_directory_id(cluster_id, other) for other in first} if stored is None else stored.founders
+    ids = dict(founders if stored is None else stored.directories)
     formatted = FormattedCluster(
-        cluster_id, config, ids, here=None if here is None else tuple(sorted({*here, node_id}))
+        cluster_id,
+        config,
+        ids,
+        here=None if here is None else tuple(sorted({*here, node_id})),
+        first_voters=founders,
+        once_changed=stored is not None and stored.once_changed,
     )
+    if found is None:
+        found = later_identity(formatted, node)
+        if node.is_controller and node_id in founders and not (join or known):
+            found = DirectoryIdentity(cluster_id, node_id, founders[node_id], tuple(sorted(founders)))
+        _make(config, directory, found)
+    ids[node_id] = found.directory_id
     write_formatted(formatted)
     secure_directories(formatted)
     return formatted
+
+
+def refuse_late_founder(config: ClusterConfig, node_id: int, cluster_id: str) -> None:
+    """Raise ClusterRefused if the running cluster shows that this controller must join. As a founder it might vote
+    twice, or form a second quorum with other new nodes. If the cluster does not answer, nobody can tell.
+    """
+    from ...client import Admin
+    from ...client.errors import BarnabasError
+    from ..directory.own_secrets import own_access
+    from .restart_policy import listens
+
+    if not _node(config, node_id).is_controller:
+        return
+    running = [node.address for node in config.brokers if node.endpoint.port and listens(node.endpoint)]
+    if not running:
+        return
+    access = own_access(FormattedCluster(cluster_id, config, {}))
+    with suppress(BarnabasError), Admin(running, access=access) as admin:
+        cluster = admin.describe_cluster(ASKING_S)
+        if cluster.cluster_id != cluster_id:
+            return
+        first = cluster.level == 1 or any(
+            (voter.id, voter.directory_id, voter.fetched_at) == (node_id, voter_directory_id(cluster_id, node_id), -1)
+            for voter in admin.describe_quorum(ASKING_S).voters
+        )
+        if not first or any(broker.broker == node_id for broker in cluster.brokers):
+            raise ClusterRefused(
+                f"cluster {cluster_id} is running, and node {node_id} is a new controller in it or has run before: "
+                "add --join."
+            )
 
 
 def _check_security(config: ClusterConfig, stored: FormattedCluster | None, *, opening: bool) -> None:
@@ -114,9 +167,11 @@ def formatted_node(config: ClusterConfig, node_id: int, *, opening: bool = False
     if stored is None or (found is None and stored.here is not None and node_id not in stored.here):
         raise ClusterRefused(
             f"node {node_id} has no data in {directory} yet: add `--format --cluster-id ID` once to make it, with the "
-            "same ID for every node (`new` for the first), or start all nodes on this machine with `barnabas up`."
+            "same ID for every node (`new` for the first) and `--join` if the cluster has run before, or start all "
+            "nodes on this machine with `barnabas up`."
         )
-    check_directory(node, directory, found, stored.cluster_id, _voters(config), stored)
+    refuse_other_controllers(config, stored)
+    check_directory(node, directory, found, stored.cluster_id, stored)
     if found is None:
         raise ClusterRefused(
             f"the data directory of node {node_id}, {directory}, is empty, though the cluster is formatted: mount "
@@ -184,7 +239,3 @@ def _refuse_free_ports(config: ClusterConfig) -> None:
                     f"the `{key}` of node {node.id} is {endpoint}, but nodes that start one by one must know each "
                     f"other's ports: give it a port from 1 to 65535 in the configuration."
                 )
-
-
-def _voters(config: ClusterConfig) -> tuple[int, ...]:
-    return tuple(sorted(node.id for node in config.controllers))

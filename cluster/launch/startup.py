@@ -21,9 +21,9 @@ from typing import NamedTuple, Protocol
 
 from ...actors.quorum.voters import is_majority
 from ...transport.clock import monotonic
-from ..config.settings import ClusterConfig
 from ..directory.formatting import never_used
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken
+from ..directory.stored_voters import stored_voters
 from ..node.reports import NodeReport
 
 PATIENCE = 30.0  # seconds without progress
@@ -51,10 +51,11 @@ class Started(NamedTuple):
     early: Mapping[int, int] = NO_NODES  # the process ids of the nodes that wait for a majority of the controllers
 
 
-def can_serve(config: ClusterConfig, running: Collection[int]) -> bool:
-    """Whether these nodes have a broker and a majority of the controllers."""
-    voters = {node.id for node in config.controllers}
-    return is_majority(voters.intersection(running), voters) and any(node.id in running for node in config.brokers)
+def can_serve(formatted: FormattedCluster, running: Collection[int]) -> bool:
+    """Whether these nodes have a broker and a majority of the voters."""
+    voters = stored_voters(formatted)
+    voting = [node for node in running if formatted.directories.get(node) == voters.get(node)]
+    return is_majority(voting, voters) and any(node.id in running for node in formatted.config.brokers)
 
 
 def start(
@@ -81,7 +82,7 @@ def start(
     startup = _Startup(formatted, {node: launcher.start(node) for node in chosen}, whole=not nodes, first=first)
     if running is not None:
         others = {node: pid for node, pid in early.items() if node in running and node not in chosen}
-        startup.join(others, serves=can_serve(formatted.config, {*running, *chosen}))
+        startup.join(others, serves=can_serve(formatted, {*running, *chosen}))
     deadline = clock() + PATIENCE
     while startup.waiting and (rest := deadline - clock()) > 0:
         for report in launcher.reports(rest):
@@ -145,9 +146,7 @@ class _Startup:
         self._failed[node] = _sentence(why)
         if self._all_nodes and self._first:
             raise ClusterRefused(self._failed[node])
-        voters = {voter.id for voter in self._formatted.config.controllers}
-        left = voters - self._failed.keys()
-        if not self._all_nodes or (is_majority(left, voters) and self._brokers - self._failed.keys()):
+        if not self._all_nodes or can_serve(self._formatted, self._started.keys() - self._failed.keys()):
             return
         sentences = [self._failed[failed] for failed in sorted(self._failed)]
         if len(sentences) < len(self._started):

@@ -175,16 +175,16 @@ def _listener_class(
 
 def raft_config(formatted: FormattedCluster, node: NodeConfig) -> RaftConfig:
     config = formatted.config
+    listed = {voter.id: voter.address for voter in config.controllers}
+    founders = formatted.founders if formatted.founders.get(node.id) == formatted.directories[node.id] else {}
     return RaftConfig(
         id=node.id,
         cluster_id=formatted.cluster_id,
         directory_id=formatted.directories[node.id],
-        voters=VoterSet(
-            {voter.id: Voter(voter.address, formatted.directories[voter.id]) for voter in config.controllers}
-        ),
+        voters=VoterSet({voter: Voter(listed.get(voter, ""), directory) for voter, directory in founders.items()}),
         election_min_ms=config.timing.election_timeout_min_ms,
         fetch_timeout_ms=config.timing.quorum_fetch_timeout_ms,
-        controllers={voter.id: voter.address for voter in config.controllers},
+        controllers=listed,
         broadcasts={voter.id: voter.broadcast for voter in config.controllers},
         pre_vote_at_start=is_copy(formatted),
         election_max_ms=config.timing.election_timeout_max_ms,

@@ -23,7 +23,7 @@ from ..directory.event_file import EventFile
 from ..directory.format_migration import migrate
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import moved_addresses
-from .added_brokers import AddedBrokers
+from .added_nodes import AddedNodes
 from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
 from .node_actors import BROKER
 from .registry_libraries import need_libraries
@@ -105,7 +105,7 @@ def opened_node(
         def note(actor: Address, event: Event) -> None:
             if isinstance(event, BrokerUnfencedEvent):
                 tell(NodeReport("unfenced", event.broker))
-            added_brokers.note(event, node_loop)
+            added_nodes.note(event, node_loop)
             node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
             if monitor is not None:
                 monitor.metrics.note(event)
@@ -120,7 +120,7 @@ def opened_node(
         meter = QuotaMeter(lambda: monotonic_ns() / 1e9)
         config = formatted.config
         place = node_endpoints(config, node)
-        added_brokers = AddedBrokers(place.watch)
+        added_nodes = AddedNodes(place)
         keys, doorkeeper = None, None
         if config.cluster.secure:
             from .secure_node import secure_node

@@ -52,7 +52,7 @@ def test_copies_that_differ_without_damage_are_kept() -> None:
 
 def test_a_damaged_voter_stays_down_and_a_node_without_identity_too() -> None:
     voted = Finding(METADATA, "00000000000000000000.log", 0, "...")
-    assert "keep node-1 down" in advised(("node-1", voted))["node-1"]
+    assert "move the directory node-1 away" in advised(("node-1", voted))["node-1"]
     nobody = Finding("", "meta.properties", None, "...")
     assert "restore the file" in advised(("node-2", nobody))["node-2"]
 

@@ -64,7 +64,7 @@ def test_any_one_file_may_be_empty_zeroed_or_missing(how: str) -> None:
         host = cluster.world.hosts[victim]
         if path in QUORUM:
             assert host.node is None, (path, damage)
-            assert "this controller might vote twice: leave" in str(host.stopped), (
+            assert "this controller might vote twice: never" in str(host.stopped), (
                 path,
                 damage,
                 host.stopped,

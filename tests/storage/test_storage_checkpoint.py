@@ -95,12 +95,10 @@ def test_a_newer_level_is_refused() -> None:
 
 
 def test_a_foreign_directory_is_named() -> None:
-    check_identity(WHO, cluster_id="c1", node_id=3, voters=(3, 2, 1))
-    for cluster, node, voters, words in (
-        ("c2", 3, (1, 2, 3), "cluster c1"), ("c1", 4, (1, 2, 3), "node 3"), ("c1", 3, (1, 2), "controllers"),
-    ):  # fmt: skip
+    check_identity(WHO, cluster_id="c1", node_id=3)
+    for cluster, node, words in (("c2", 3, "cluster c1"), ("c1", 4, "node 3")):
         with pytest.raises(ForeignDirectory, match=words):
-            check_identity(WHO, cluster_id=cluster, node_id=node, voters=voters)
+            check_identity(WHO, cluster_id=cluster, node_id=node)
 
 
 def test_a_damaged_clean_shutdown_marker_is_none() -> None:

@@ -378,17 +378,9 @@ REFUSALS = {
         "machines must know it.",
     ),
     # clusters that cannot work
-    "an_even_number_of_controllers": (
-        nodes("id = 1", "id = 2"),
-        "c.toml, line 3: 2 nodes host a controller, expected 1, 3 or 5.",
-    ),
-    "too_many_controllers": (
-        nodes(*(f"id = {number}" for number in range(1, 8))),
-        "c.toml, line 13: 7 nodes host a controller, expected 1, 3 or 5.",
-    ),
     "no_controller": (
         "[[node]]\nid = 1\nactors = ['broker']\n",
-        "c.toml, line 3: no node hosts a controller, expected 1, 3 or 5.",
+        "c.toml, line 3: no node hosts a controller, expected at least one.",
     ),
     "no_broker": (
         "[[node]]\nid = 1\nactors = ['controller']\n",

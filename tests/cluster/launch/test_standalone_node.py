@@ -17,6 +17,7 @@ from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.directory.process_registry import living
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node, voter_directory_id
+from barnabas.cluster.node.assembly import raft_config
 from support.real_clusters import Home, eventually, home
 
 
@@ -56,7 +57,8 @@ def test_a_directory_that_is_missing_is_asked_for(tmp_path: Path) -> None:
     config = parse(three(tmp_path / "data"))
     assert refused(config, 2) == (
         f"node 2 has no data in {tmp_path}/data/node-2 yet: add `--format --cluster-id ID` once to make it, with the "
-        "same ID for every node (`new` for the first), or start all nodes on this machine with `barnabas up`."
+        "same ID for every node (`new` for the first) and `--join` if the cluster has run before, or start all nodes "
+        "on this machine with `barnabas up`."
     )
     assert not (tmp_path / "data").exists()
     assert refused(config, 7) == "there is no node 7 in the configuration, expected one of: 1, 2, 3."
@@ -75,6 +77,27 @@ def test_a_second_formatting_is_refused_and_a_lost_voter_too(tmp_path: Path) -> 
     shutil.rmtree(tmp_path / "node-1")
     assert "this controller has voted before: mount its disk" in refused(config, 1)
     assert "this controller has voted before: mount its disk" in refused(config, 1, "abc")
+
+
+def test_a_controller_that_joins_gets_a_directory_id_with_which_nobody_votes(tmp_path: Path) -> None:
+    config = parse(three(tmp_path))
+    founders = format_node(config, 1, "abc").founders
+    shutil.rmtree(tmp_path / "node-1")
+    assert "--format --cluster-id abc --join`, start it, and run `barnabas controller replace 1`" in refused(config, 1)
+    for machine in (config, config.with_data(str(tmp_path / "new"))):  # a new disk, and a new machine
+        format_node(machine, 1, "abc", join=True)
+        formatted = formatted_node(machine, 1)
+        raft = raft_config(formatted, formatted.config.node(1))
+        assert (raft.directory_id in founders.values(), raft.voters) == (False, {})
+
+
+def test_a_founder_keeps_the_first_voters_when_its_file_grows(tmp_path: Path) -> None:
+    text = three(tmp_path)
+    first = format_node(parse(text[: text.index("[[node]]\nid = 2")]), 1, "abc")
+    format_node(parse(text), 2, "abc")  # this machine knows that the cluster exists
+    grown = formatted_node(parse(text), 1)
+    assert list(raft_config(grown, grown.config.node(1)).voters) == [1]
+    assert (grown.founders, raft_config(grown, grown.config.node(2)).voters) == (first.founders, {})
 
 
 def test_a_formatting_that_was_interrupted_is_finished(tmp_path: Path) -> None:

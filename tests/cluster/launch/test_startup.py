@@ -156,10 +156,10 @@ def emptied(node: Path) -> None:
     [
         (
             gone,
-            "mount its disk, or else leave the node off: with an older copy of its data it might vote twice.",
+            "mount its disk; if that is lost, run `barnabas controller replace 2`.",
         ),
         (zeroed, "cannot be used: meta.properties is damaged: put back a copy of this one file."),
-        (emptied, "might vote twice: leave the node off, and never restore its files."),
+        (emptied, "move its data directory away and run `barnabas controller replace`."),
     ],
 )
 def test_two_nodes_serve_every_record_when_the_third_has_lost_its_disk_or_a_file(

@@ -120,13 +120,18 @@ def test_directories_of_two_clusters_are_refused(tmp_path: Path) -> None:
     )
 
 
-def test_a_changed_list_of_controllers_is_refused(tmp_path: Path) -> None:
+def test_a_configuration_without_a_majority_of_the_voters_is_refused(tmp_path: Path) -> None:
     format_cluster(local(3, data=str(tmp_path)))
     assert refused(local(1, data=str(tmp_path))) == (
-        f"the data directory of node 1, {tmp_path}/node-1, cannot be used: the directory was made for the controllers "
-        "[1, 2, 3], the config has [1]: the controllers of a cluster cannot be changed; choose another data directory, "
-        "or the configuration that made this one."
+        f"the controllers [1, 2, 3] vote in the cluster in {tmp_path}, and the configuration lacks [2, 3] or their "
+        "data: put them back, or start a new cluster with another data directory."
     )
+
+
+def test_the_controllers_of_a_cluster_that_is_pinned_to_level_1_cannot_change(tmp_path: Path) -> None:
+    format_cluster(local(1, data=str(tmp_path)).with_level(1))
+    assert "at cluster level 1 the controllers cannot be changed" in refused(local(3, data=str(tmp_path)).with_level(1))
+    assert not (tmp_path / "node-2").exists()
 
 
 def test_the_others_are_formatted_without_a_controller_that_has_lost_its_directory(tmp_path: Path) -> None:
@@ -138,7 +143,7 @@ def test_the_others_are_formatted_without_a_controller_that_has_lost_its_directo
         claim_directory(first, 2)
     assert str(caught.value) == (
         f"the data directory of node 2, {tmp_path}/node-2, is empty, but this controller has voted before: mount its "
-        "disk, or else leave the node off: with an older copy of its data it might vote twice."
+        "disk; if that is lost, run `barnabas controller replace 2`."
     )
 
 
@@ -148,8 +153,7 @@ def test_a_cluster_that_has_lost_most_of_its_controllers_is_refused(tmp_path: Pa
     (tmp_path / "node-3" / "meta.properties").write_bytes(b"")
     assert refused(local(3, data=str(tmp_path))) == (
         f"the data directory of node 2, {tmp_path}/node-2, is empty, but this controller has voted before: mount its "
-        "disk, or else leave the node off: with an older copy of its data it might vote twice. Without it, only a new "
-        "cluster in another data directory can start."
+        "disk. Without it, the controllers have no majority, and `barnabas controller recover` shows what can be saved."
     )
 
 
