@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 
 from ..actors.metadata.internal_topics import INTERNAL_TOPICS
 from .fault_budget import METADATA, Budget
+from .workloads.voters import VotersWorkload
 
 if TYPE_CHECKING:
     from .run import Simulation
@@ -112,6 +113,9 @@ class ClusterBudget(Budget):
         """Return whether this host may be formatted again. A formatted voter does not vote any more, so the others must
         still form a majority.
         """
+        changes = self._run.workloads.get("voters")
+        if isinstance(changes, VotersWorkload):
+            return self._may_replace(host) and changes.survives_loss_of(host)
         voters = len(self._run.machines.controllers)
         return self._may_replace(host) and (not self._votes(host) or voters >= 3)
 

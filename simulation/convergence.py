@@ -2,7 +2,7 @@
 
     L1          A controller is active. Allowed time: three elections of maximum length, and a restart.
     L2          Every running broker is registered and unfenced. Allowed time: a session timeout and a restart.
-    L3          All brokers have the latest committed metadata. Allowed time: two heartbeats.
+    L3          All nodes have the latest committed metadata. Allowed time: two heartbeats.
     L4, L6, L9  Every partition has a leader, its running replicas are in sync, and their logs are equal. So no ISR
                 change and no truncation is stuck.
     L5          Every client request has an outcome. `run` checks this.
@@ -128,9 +128,8 @@ class Convergence:
         run = self._run
         for name in run.machines.names:
             if name not in self.dead:
-                for actor, image in images_of(run.world.hosts[name]):
-                    none_any_more = actor == "controller" and name in run.oracle.lossy_voters
-                    if image.end < run.metadata.end and not none_any_more:
+                for _, image in images_of(run.world.hosts[name]):
+                    if image.end < run.metadata.end:
                         return False
         return True
 

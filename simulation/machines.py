@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import cast
 
@@ -49,16 +50,32 @@ class Machines:
         letter = "b" if shape.combined else "k"
         voters = range(shape.first_id, shape.first_id + shape.controllers)
         self.controllers = {number: f"{letter}{number}" for number in voters}
-        self.names = sorted({*self.brokers, *self.controllers.values()})
-        self.boots = dict.fromkeys(self.names, 1)  # how often each machine was powered on
-        self.formats = dict.fromkeys(self.names, 1)  # how often each data directory was formatted
-        self.directories = dict(self.formats)  # the formatting from which each present directory comes
-        for name in self.names:
+        self._founders = VoterSet(
+            {n: Voter(name, self.directory_id(name, 1), name) for n, name in self.controllers.items()}
+        )
+        # The controllers in the cluster file of a process that starts now, besides the founders and itself.
+        self.listed: Callable[[], Iterable[int]] = lambda: self.controllers
+        self.names: list[str] = []
+        self.boots: dict[str, int] = {}  # how often each machine was powered on
+        self.formats: dict[str, int] = {}  # how often each data directory was formatted
+        self.directories: dict[str, int] = {}  # the formatting from which each present directory comes
+        for name in sorted({*self.brokers, *self.controllers.values()}):
+            self._add(name)
 
-            def factory(boot: Boot) -> dict[str, Actor]:
-                return self.actors(boot)
+    def _add(self, name: str) -> None:
+        self.names.append(name)
+        self.boots[name] = self.formats[name] = self.directories[name] = 1
 
-            world.add(name, factory, MemoryDisk(world.random(f"disk/{name}")), [TOPIC_METADATA], "broker")
+        def factory(boot: Boot) -> dict[str, Actor]:
+            return self.actors(boot)
+
+        self.world.add(name, factory, MemoryDisk(self.world.random(f"disk/{name}")), [TOPIC_METADATA], "broker")
+
+    def add_controller(self) -> None:
+        """Add a controller that is not a founder, and has no broker. Call this before `start`."""
+        number = max(self.controllers) + 1
+        self.controllers[number] = f"k{number}"
+        self._add(f"k{number}")
 
     def serve_kafka(self, limits: Limits) -> None:
         """Give each broker a listener for Kafka clients. Call this before `start`."""
@@ -81,22 +98,37 @@ class Machines:
         self.boots[name] += 1
 
     def reformat(self, name: str) -> None:
-        """Give a server a new data directory. The voters in the configuration keep the ids of the first directories."""
+        """Give a server a new data directory. The founders in the configuration keep the ids of the first
+        directories.
+        """
         self.directories[name] = self.formats[name] = self.formats[name] + 1
 
-    def _directory(self, name: str, number: int = 1) -> str:
+    def directory_id(self, name: str, formatting: int | None = None) -> str:
+        """Return the id of a server's present data directory, or of the one from this formatting."""
+        number = formatting or self.directories[name]
         return f"directory-{name}" if number == 1 else f"directory-{name}/{number}"
 
     def actors(self, boot: Boot) -> dict[str, Actor]:
         """Create the actors of a node's process."""
         actors: dict[str, Actor] = {}
         number = int(boot.name[1:])
-        directory = self._directory(boot.name, self.directories[boot.name])
+        directory = self.directory_id(boot.name)
+        known = {*self._founders, *self.listed()}
+        listed = {other: name for other, name in self.controllers.items() if other in known or name == boot.name}
         if self.controllers.get(number) == boot.name:
-            voters = {voter: Voter(name, self._directory(name), name) for voter, name in self.controllers.items()}
+            voters = self._founders if number in self._founders else VoterSet()
             settings = LogSettings(segment_bytes=self.shape.segment_bytes)
             timeout = self.shape.quorum_fetch_timeout_ms
-            raft = RaftConfig(number, CLUSTER, directory, VoterSet(voters), settings=settings, fetch_timeout_ms=timeout)
+            raft = RaftConfig(
+                number,
+                CLUSTER,
+                directory,
+                voters,
+                settings=settings,
+                fetch_timeout_ms=timeout,
+                controllers=listed,
+                broadcasts=listed,
+            )
             config = ControllerConfig(
                 number,
                 CLUSTER,
@@ -114,8 +146,8 @@ class Machines:
                 number,
                 CLUSTER,
                 directory,
-                self.controllers,
-                broadcasts=self.controllers,
+                listed,
+                broadcasts=listed,
                 listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
                 boot_id=f"{boot.name}/{self.boots[boot.name]}",
                 # small values, so that brokers often need several steps to apply their new roles

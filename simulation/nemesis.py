@@ -154,7 +154,7 @@ class Nemesis(NullObserver):
             drawn = MOVES[self.random.choices(self._moves, self._weights)[0]]
             for delay, fault in drawn(self):
                 over = max(over, delay + (fault.for_us if isinstance(fault, When) else fault.lasts_us))
-                self._later(delay, fault)
+                self.later(delay, fault)
         wait = self.exponential(self.swarm.fault_every_us) + 20_000
         if self.swarm.in_turn:
             self.world.at(max(wait, over) if over else min(wait, SELDOM_US), self._next, first=True)
@@ -162,7 +162,8 @@ class Nemesis(NullObserver):
         due = (self.faults.total() + 1) * SELDOM_US - self.world.now
         self.world.at(min(wait, max(due, 20_000)), self._next, first=True)
 
-    def _later(self, delay: Micros, fault: Fault | When) -> None:
+    def later(self, delay: Micros, fault: Fault | When) -> None:
+        """Inject a fault after a delay, or begin to wait for an event."""
         begin = partial(self._await, fault) if isinstance(fault, When) else partial(self.strike, fault)
         if delay <= 0:
             begin()
@@ -184,7 +185,7 @@ class Nemesis(NullObserver):
             if type(event) is when.event and when.host in ("", host.name):
                 self._awaited.remove(waiting)
                 for delay, fault in when.then():
-                    self._later(max(delay, 1), fault)
+                    self.later(max(delay, 1), fault)
 
     def strike(self, fault: Fault) -> None:
         """Inject a fault now, and record it."""

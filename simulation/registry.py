@@ -33,6 +33,7 @@ from .workloads.log import LogWorkload
 from .workloads.retention import RetentionWorkload
 from .workloads.security import SecurityWorkload
 from .workloads.transactions import TransactionsWorkload
+from .workloads.voters import VotersWorkload
 
 if TYPE_CHECKING:
     from .run import Simulation
@@ -47,6 +48,7 @@ _ALL: tuple[type[Workload], ...] = (
     KafkaWorkload,
     SecurityWorkload,
     TransactionsWorkload,
+    VotersWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""

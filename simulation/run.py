@@ -94,6 +94,7 @@ class Options(msgspec.Struct, frozen=True):
     weights: dict[str, float] | None = None  # replaces the random choice of faults
     workloads: Collection[str] | None = None  # replaces the random choice of additional workloads
     always: str = ""  # a workload that runs with every seed, besides those that the seed chooses
+    voters: float = 0.0  # the share of the seeds that also change the voters, unless `workloads` is given
     figures: dict[str, Settings] = {}  # for each workload: settings that replace random ones
     converge_s: float = 60.0
     slowest: float = SLOWEST  # the run is stopped if a simulated second takes more processor seconds than this
@@ -162,8 +163,9 @@ class Simulation:
         drawn = {}
         if swarm.beyond:
             return swarm
+        chosen = ["voters"] if self.world.random("swarm/voters").random() < options.voters else []
         for name, workload in list(WORKLOADS.items())[1:]:
-            if workload.on_request if wanted is None else name not in wanted:
+            if (workload.on_request and name not in chosen) if wanted is None else name not in wanted:
                 continue
             random = self.world.random(f"swarm/workload/{name}")
             settings = workload.draw(random, swarm.shape)

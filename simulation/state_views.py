@@ -13,6 +13,7 @@ from ..actors.groups.group_coordinator import GroupCoordinator
 from ..actors.groups.topics import Topics
 from ..actors.messages.envelope import Partition, TopicId
 from ..actors.metadata.internal_topics import partition_of
+from ..actors.quorum.config import RaftConfig
 from ..actors.quorum.state import QuorumState
 from ..actors.quorum.state import read as read_quorum_state
 from ..actors.transactions.coordinator import TransactionCoordinator
@@ -20,6 +21,7 @@ from ..actors.transactions.shard import TransactionShard
 from ..storage.disk.memory import MemoryDisk
 from ..storage.disk.memory_tree import Directory, File
 from ..storage.log.leader_epochs import LeaderEpochCache
+from ..storage.log.log import Log
 from .log_mirror import LogView
 from .world import Host, World
 
@@ -36,7 +38,7 @@ class EpochLogView(LogView, Protocol):
 
 
 class VoterView(Protocol):
-    """The fields of `actors.quorum.config.Voter` that the checkers read."""
+    """The fields of `actors.metadata.state.Voter` that the checkers read."""
 
     @property
     def endpoint(self) -> str: ...
@@ -57,7 +59,11 @@ class RaftView(Protocol):
     @property
     def leading(self) -> bool: ...
     @property
-    def log(self) -> EpochLogView | None: ...
+    def loading(self) -> bool: ...
+    @property
+    def config(self) -> RaftConfig: ...
+    @property
+    def log(self) -> Log | None: ...
     @property
     def voters(self) -> Mapping[int, VoterView]: ...
 

@@ -128,6 +128,11 @@ class Raft:
         return self._needs_snapshot and not self._records.loading
 
     @property
+    def loading(self) -> bool:
+        """Whether a snapshot is about to replace the log. Its voters count already."""
+        return self._records.loading
+
+    @property
     def log_end(self) -> int:
         """The end of the log, including records that are not committed."""
         return self.log.end if self.log is not None else 0

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from ...simulation.report import Report
     from ...simulation.run import Options, Simulation
 
+VOTERS_SHARE = 0.1
+
 
 class Ask(NamedTuple):
     """The options for each seed. They are sent to other processes."""
@@ -23,12 +25,14 @@ class Ask(NamedTuple):
     node: str | None = None
     partition: str | None = None
     transactions: bool = False
+    voters: bool = False
 
     def replay(self, seed: int) -> str:
         """Return the command that repeats the run of a seed."""
         shapes = " --shapes usual" if self.usual else ""
         transactions = " --transactions" if self.transactions else ""
-        return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}{transactions}"
+        voters = " --voters" if self.voters else ""
+        return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}{transactions}{voters}"
 
 
 def register(commands: Commands) -> None:
@@ -65,6 +69,11 @@ def register(commands: Commands) -> None:
     )
     simulate.add_argument(
         "--transactions", action="store_true", help="give every seed transactions (default: about a third of them)"
+    )
+    simulate.add_argument(
+        "--voters",
+        action="store_true",
+        help="let voters join, leave and lose disks in every seed, under a light load (default: in a tenth of them)",
     )
     simulate.add_argument("--jobs", type=positive, metavar="N", help="seeds at the same time (default: one per core)")
     simulate.add_argument(
@@ -122,6 +131,7 @@ def run_simulate(arguments: argparse.Namespace) -> int:
         arguments.node,
         arguments.partition,
         arguments.transactions,
+        arguments.voters,
     )
     reports: list[Report] = []
     for report in _reports(arguments, ask):
@@ -190,7 +200,9 @@ def _one(seed: int, ask: Ask) -> "Report":
     from ...simulation.run import Options, simulate
 
     always = "transactions" if ask.transactions else ""
-    options = Options(clusters=not ask.usual, beyond=not ask.usual and not always, always=always)
+    options = Options(clusters=not ask.usual, beyond=not ask.usual and not always, always=always, voters=VOTERS_SHARE)
+    if ask.voters:
+        options = Options(clusters=not ask.usual, workloads=("voters", always) if always else ("voters",))
     return told(ask, options, lambda told: simulate(seed, ask.seconds, told))
 
 

@@ -618,4 +618,72 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "former-member-commits": (
         Change("actors.groups.transactional_offsets", "        self._check_member(group, request)\n", ""),
     ),
+    "voters-from-commit": (
+        Change(
+            "actors.quorum.raft",
+            "        if self._history.settle():\n",
+            "        first, *later = sets = self._history._sets\n"
+            "        self._history._sets = [first, *(each for each in later if each[0] <= self.hw)]\n"
+            "        changed, self._history._sets = self._history.settle(), sets\n"
+            "        if changed:\n",
+        ),
+        Change(
+            "actors.quorum.raft",
+            "            self.hw = hw\n",
+            "            self.hw = hw\n            self._settle_voters('', ctx)\n",
+        ),
+        Change(
+            "actors.quorum.raft",
+            "max(self.hw, following.hw)\n",
+            "max(self.hw, following.hw)\n            self._settle_voters('', ctx)\n",
+        ),
+    ),
+    "voters-survive-truncation": (Change("actors.quorum.voter_history", "self._sets.pop()", "break"),),
+    "two-voter-changes": (
+        Change("actors.controller.voter_changes", "elif other is not None:", "elif False:"),
+        Change(
+            "actors.controller.write_queue",
+            "        if self._uncommitted is not None or not self._queue:\n",
+            "        voters = self._queue and type(self._queue[0].request).__name__ in ('AddVoter', 'RemoveVoter')\n"
+            "        if voters and self._uncommitted is not None:\n"
+            "            voters = _id_of(self._queue[0]) not in [_id_of(each) for each, _ in self._uncommitted.decided]\n"
+            "        if (self._uncommitted is not None and not voters) or not self._queue:\n",
+        ),
+    ),
+    "voter-change-before-epoch": (
+        Change(
+            "actors.controller.controller",
+            "        if self.voter_changes is None:\n",
+            "        if self.voter_changes is None:\n"
+            "            if self.raft.leading and type(message).__name__ == 'RemoveVoter' and self.image.level > 1:\n"
+            "                from ..metadata import codec, records\n"
+            "                left = {n: voter for n, voter in self.raft.voters.items() if n != message.voter}\n"
+            "                if self.config.id in left and len(left) < len(self.raft.voters):\n"
+            "                    self.raft.append(codec.encode_records([records.VotersChanged(left)]), ctx)\n",
+        ),
+    ),
+    "progress-by-id": (
+        Change(
+            "actors.quorum.raft",
+            "        key = ReplicaKey(fetch.replica, fetch.directory_id)\n",
+            "        if fetch.replica in self.voters:\n"
+            "            fetch = replace(fetch, directory_id=self.voters[fetch.replica].directory_id)\n"
+            "        key = ReplicaKey(fetch.replica, fetch.directory_id)\n",
+        ),
+    ),
+    "no-vote-for-strangers": (
+        Change(
+            "actors.quorum.raft",
+            " or not (mine or vote.pre):",
+            " or not (mine or vote.pre) or (mine and not self.voters.has(vote.candidate, vote.directory_id)):",
+        ),
+        Change(
+            "actors.quorum.raft",
+            "or leader == self.id or not",
+            "or leader == self.id or (self.votes and leader not in self.voters) or not",
+        ),
+    ),
+    "snapshot-without-voters": (
+        Change("actors.metadata.image", "voter_set=sorted(self.voter_set.items()),", "voter_set=[],"),
+    ),
 }

@@ -33,11 +33,15 @@ class Bug(msgspec.Struct, frozen=True):
     scenario: Callable[[Any], None] | None = None  # triggers the bug; None: only random seeds find it
     stages: Callable[[int], ScenarioStage] = ScenarioStage  # creates the cluster for the scenario from a seed
     rare: bool = False  # random seeds find it too seldom, so `simulate --bugs` plays its scenario
-    transactions: bool = False  # the search uses seeds with the workload `transactions`
+    workload: str = ""  # the search uses seeds with only this workload besides the first; "": those that the seed draws
 
 
 def _of_transactions(name: str, row: int, history: str, what: str, *invariants: str) -> Bug:
-    return Bug(name, row, history, what, invariants, transactions=True)
+    return Bug(name, row, history, what, invariants, workload="transactions")
+
+
+def _of_voters(name: str, history: str, what: str, *invariants: str) -> Bug:
+    return Bug(name, 0, history, what, invariants, workload="voters")
 
 
 BUGS = (
@@ -231,7 +235,7 @@ BUGS = (
     ),
     Bug(
         "level-while-down", 0, "KIP-584", "the level is raised while an old broker is down",
-        ("LEVEL",), levels.an_old_broker_is_down, levels.UpgradeStage, rare=True,
+        ("LEVEL",), levels.an_old_broker_is_down, levels.UpgradeStage, workload="levels",
     ),
     Bug(
         "drop-requests-at-close", 0, "KAFKA-3703", "requests that have arrived are dropped when their client closes",
@@ -253,7 +257,7 @@ BUGS = (
         "answer-to-earlier-marker", 37, "KAFKA-16352",
         "the answer to an earlier marker counts for the next transaction",
         ("T1", "T3", "T5"), transactions.an_old_answer_comes_for_a_lost_marker, TransactionStage,
-        rare=True, transactions=True,
+        rare=True, workload="transactions",
     ),
     _of_transactions(
         "markers-lost-in-failover", 37, "KAFKA-9777",
@@ -263,7 +267,7 @@ BUGS = (
         "completion-is-not-repeated", 0, "KAFKA-5351",
         "a refused write leaves a transaction ending for ever",
         ("T8",), transactions.too_few_replicas_for_a_completion, TransactionStage,
-        rare=True, transactions=True,
+        rare=True, workload="transactions",
     ),
     _of_transactions(
         "timeout-keeps-epoch", 38, "KAFKA-6119",
@@ -277,7 +281,7 @@ BUGS = (
         "marker-overtakes-verification", 36, "KIP-890",
         "a batch is written although its transaction has just ended",
         ("T3", "T5"), transactions.a_marker_overtakes_a_verification, TransactionStage,
-        rare=True, transactions=True,
+        rare=True, workload="transactions",
     ),
     _of_transactions(
         "transactions-share-epoch", 36, "KIP-890, Jepsen",
@@ -323,4 +327,11 @@ BUGS = (
         "former-member-commits", 0, "KIP-447",
         "a member that has lost its partitions commits in a transaction", "T9",
     ),
+    _of_voters("voters-from-commit", "Raft thesis §4.1", "a set of voters counts only from its commit", "V4"),
+    _of_voters("voters-survive-truncation", "Raft thesis §4.1", "a set of voters counts after it was cut off", "V4"),
+    _of_voters("two-voter-changes", "Raft thesis §4.1", "the voters change while the last change is open", "V2"),
+    _of_voters("voter-change-before-epoch", "raft-dev 2015", "a leader changes voters before its first commit", "V2"),
+    _of_voters("progress-by-id", "KIP-853", "a new disk counts for the voter that has lost the old one", "R7"),
+    _of_voters("no-vote-for-strangers", "Raft thesis §4.1", "a voter ignores those that its log lacks", "L1", "L3"),
+    _of_voters("snapshot-without-voters", "KIP-853", "a snapshot lacks the voters, so the founders return", "V4", "R5"),
 )  # fmt: skip

@@ -2,8 +2,8 @@
 
 A checker that has never failed proves nothing. `bug_table` describes each bug, and `bug_sources` has its source code.
 `hunt` searches for one bug: it runs seeds until one of them violates an invariant with the bug, but not without it. All
-searches use the same options, but only those for bugs of transactions have transactions. Most bugs also have a
-directed scenario, which triggers the bug quickly.
+searches use the same options, but a bug may name the workload that it needs. Most bugs also have a directed
+scenario, which triggers the bug quickly.
 
 `sweep` searches for many bugs with the same seed. It first runs the seed without any bug, and notes which of the
 changed statements are executed. A bug whose statements are not executed cannot change the run, so this run is skipped.
@@ -42,6 +42,8 @@ FIGURES: dict[str, Settings] = {
         "retention_bytes": -1,
     },
     "expiring": {"segment_bytes": 500, "retention_bytes": 0, "value_bytes": 100, "every_ms": 30},
+    "levels": {"every_us": 300_000, "old_share": 0.0, "forgets": True},
+    "voters": {"every_us": 200_000, "disks": 0.1, "aimed": 0.5},
     "transactions": {"every_us": 150_000, "writers": 2, "trouble": 0.3, "delete_retention_ms": 0},
 }
 """Fixed settings of workloads. Random settings would make some necessary conditions rare: here members commit often,
@@ -50,8 +52,6 @@ and cleaners never wait.
 
 HUNTING = Options(intense=True, converge_s=20.0, figures=FIGURES)
 """The options of searches. Many short runs of small clusters find more bugs than a few long runs."""
-
-HUNTING_TRANSACTIONS = replace(HUNTING, workloads=("transactions",))
 
 PERFORMANCES = 5
 """How often a scenario is played, each time with other sizes and delays. Some bugs only appear with certain batch
@@ -93,10 +93,11 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
     as found.
     """
     simulated_s, found = 0.0, {}
-    for options in (HUNTING, HUNTING_TRANSACTIONS):
-        sought = [name for name in names if _options(named(name)) is options]
-        if not sought:
-            continue
+    by_workload: dict[str, list[str]] = {}
+    for bug in filter(None, map(named, names)):
+        by_workload.setdefault(bug.workload, []).append(bug.name)
+    for workload, sought in sorted(by_workload.items()):
+        options = hunting(workload)
         with reached({name: BUG_SOURCES[name] for name in sought}) as concerned:
             clean = simulate(seed, SECONDS, options)
         simulated_s += clean.simulated_s
@@ -109,8 +110,9 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
     return Sweep(seed, found, simulated_s)
 
 
-def _options(bug: Bug | None) -> Options:
-    return HUNTING_TRANSACTIONS if bug is not None and bug.transactions else HUNTING
+def hunting(workload: str) -> Options:
+    """Return the options of a search for the bugs that need this workload; "" for all other bugs."""
+    return replace(HUNTING, workloads=(workload,)) if workload else HUNTING
 
 
 def _blamed(report: Report, name: str) -> Report:
@@ -125,8 +127,8 @@ def hunt(bug: Bug, seeds: int = SEEDS, first: int = 1) -> Hunt:
     for number in range(1, seeds + 1):
         seed = first + number - 1
         with injected(bug.name):
-            report = simulate(seed, SECONDS, _options(bug))
-        found = not report.ok and simulate(seed, SECONDS, _options(bug)).ok
+            report = simulate(seed, SECONDS, hunting(bug.workload))
+        found = not report.ok and simulate(seed, SECONDS, hunting(bug.workload)).ok
         if found or number == seeds:
             return Hunt(bug, number, found, _blamed(report, bug.name))
     raise AssertionError("at least one seed is run")

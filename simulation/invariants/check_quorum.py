@@ -31,8 +31,8 @@ class CheckQuorumChecker(Checker):
     hears = (Fetch,)
 
     def __init__(self) -> None:
-        # the last fetch; by host, start of its process, epoch and voter
-        self._heard: dict[tuple[str, int, int, int], Micros] = {}
+        # the last fetch; by host, start of its process, epoch, voter and directory
+        self._heard: dict[tuple[str, int, int, int, str], Micros] = {}
         # since when the leader has run without a pause; by host, start and epoch
         self._since: dict[tuple[str, int, int], Micros] = {}
         self._last: dict[tuple[str, int, int], Micros] = {}  # the last input that the leader handled
@@ -42,7 +42,7 @@ class CheckQuorumChecker(Checker):
         if type(body) is Fetch and envelope.to == "controller":
             for wanted in body.wanted:
                 if wanted.partition == METADATA:
-                    place = (target, world.hosts[target].life, wanted.leader_epoch, body.replica)
+                    place = (target, world.hosts[target].life, wanted.leader_epoch, body.replica, body.directory_id)
                     self._heard[place] = world.now
 
     def handled(self, world: World, host: Host) -> None:
@@ -61,8 +61,8 @@ class CheckQuorumChecker(Checker):
         self.premise("R13")
         silent = [
             voter
-            for voter in sorted(raft.voters)
-            if voter != raft.id and world.now - max(since, self._heard.get((*term, voter), 0)) > limit
+            for voter, its in sorted(raft.voters.items())
+            if voter != raft.id and world.now - max(since, self._heard.get((*term, voter, its.directory_id), 0)) > limit
         ]
         if (len(raft.voters) - len(silent)) * 2 <= len(raft.voters):
             what = f"{host.name} still leads epoch {raft.epoch}"

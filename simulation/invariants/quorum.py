@@ -2,16 +2,18 @@
 
 R1       Each epoch has at most one leader.
 R2       Epochs never decrease. A voter sends a new epoch only after the epoch is flushed.
-R3       Each voter votes once in each epoch, and sends its vote only after the vote is flushed.
+R3       Each data directory votes once in each epoch, and sends its vote only after the vote is flushed.
 R4       A voter that restarts does not lead the same epoch again.
 R5       Logs match: if two logs have the same batch, all batches before it are equal too. All voters commit the
          same records.
 R6       A new leader has all committed records.
-R7       Records below the high watermark are flushed at a majority of the voters. The high watermark never
-         decreases, and only a record of the leader's own epoch can raise it.
+R7       Records below the high watermark are flushed at a majority of the voters that the log has at this
+         offset. The high watermark never decreases, and only a record of the leader's own epoch can raise it.
 R8       No voter truncates its log below the high watermark.
 DURABLE  After a power failure, a voter still has all records that it reported as flushed. All other invariants
          depend on this.
+
+`voters` checks the changes of the voters. A controller with a new disk is another voter, with a history of its own.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ from ..log_mirror import LogMirror
 from ..oracle import Checker
 from ..state_views import EpochLogView, RaftView, durable_quorum_state, raft_of
 from ..world import Host, World
+from .voters import VoterSets, members_of
 
 
 class _Seen(msgspec.Struct):
@@ -51,7 +54,10 @@ class QuorumChecker(Checker):
     says = (Vote, Voted, BeginEpoch, Fetch, Fetched)
 
     def __init__(self) -> None:
-        self.seen: dict[str, _Seen] = {}
+        self.copies: dict[tuple[int, str], _Seen] = {}  # by id and directory
+        self.seen: dict[str, _Seen] = {}  # by host: the copy on which it ran last
+        self.sets = VoterSets(self)
+        self._ids: dict[str, int] = {}  # by host
         # the leader of each epoch: its voter id, its host and the start of its process
         self.leaders: dict[int, tuple[int, str, int]] = {}
         self.votes: dict[tuple[int, str, int], int] = {}  # voter, directory, epoch -> candidate
@@ -69,9 +75,12 @@ class QuorumChecker(Checker):
         if raft is None:
             return
         seen = self.seen.get(host.name)
-        if seen is None:
+        if seen is None or seen.life != host.life:
             # a log may begin at the end of any committed batch
-            seen = self.seen[host.name] = _Seen(LogMirror(self.committed))
+            new = _Seen(LogMirror(self.committed))
+            seen = self.seen[host.name] = self.copies.setdefault((raft.id, raft.config.directory_id), new)
+            self.sets.founders = self.sets.founders or members_of(raft.config.voters)
+            self._ids[host.name] = raft.id
         log = raft.log
         end, durable = (log.end, log.recovery_point) if log is not None else (-1, -1)
         key = (host.life, raft.epoch, raft.voted_for, raft.leading, raft.leader, raft.hw, end, durable)
@@ -85,15 +94,13 @@ class QuorumChecker(Checker):
             self._log(host, raft, log, seen)
             self._leader(host, raft, seen)
             self._high_watermark(host, raft, log, seen)
+            self.sets.check_counted(host.name, raft, seen.mirror)
 
     def _restarted(self, host: Host, raft: RaftView, seen: _Seen) -> None:
         if seen.log is not None and seen.log.recovery_point < seen.claimed:
             # The process died while it truncated its log. It had already lowered the offset that it reports as flushed.
             seen.durable = min(seen.durable, seen.log.recovery_point)
         seen.life, seen.hw, seen.led, seen.log = host.life, 0, -1, None
-        if host.name in self.oracle.lossy_voters:
-            seen.shown = seen.epoch = seen.durable = 0
-            return
         self.premise("R2")
         if raft.epoch < seen.shown:
             self.violated("R2", f"{host.name} restarted in epoch {raft.epoch}, it had spoken in {seen.shown} before")
@@ -124,6 +131,8 @@ class QuorumChecker(Checker):
             if (state.epoch, state.voted_for) != (raft.epoch, raft.id):
                 self.violated("R3", f"{host.name} leads epoch {raft.epoch}, but its own vote is not durable: {state}")
         self._complete(host, raft, seen)
+        votes = [key[:2] for key, candidate in self.votes.items() if (key[2], candidate) == (raft.epoch, raft.id)]
+        self.sets.check_election(host.name, raft, seen.mirror, votes)
 
     def _complete(self, host: Host, raft: RaftView, seen: _Seen) -> None:
         # Only leaders of later epochs must have the batch. A paused candidate may receive the votes of its epoch when
@@ -144,11 +153,11 @@ class QuorumChecker(Checker):
         change = mirror.update(log)
         first_look = seen.log is not log
         seen.log, seen.claimed = log, log.recovery_point
-        if first_look and seen.durable and host.name not in self.oracle.lossy_voters:
+        if first_look and seen.durable:
             self.premise("DURABLE")
         if change.cut is not None:
             if first_look:
-                if change.cut < seen.durable and host.name not in self.oracle.lossy_voters:
+                if change.cut < seen.durable:
                     what = f"{host.name} had {seen.durable} durable, and came back with its log cut to {change.cut}"
                     self.violated("DURABLE", what)
             else:
@@ -165,6 +174,8 @@ class QuorumChecker(Checker):
                 what = f"{host.name} has a batch at {line.base} in epoch {line.epoch}"
                 self.violated("R5", f"{what} after one that ends at {expected} in epoch {epoch}")
             expected, epoch = line.end, line.epoch
+            if (line.base, line.epoch) not in self.batches:
+                self.sets.appended(host.name, raft, mirror, line)
             if self.batches.setdefault((line.base, line.epoch), (line.end, line.chain)) != (line.end, line.chain):
                 self.violated("R5", f"{host.name} has another log than others up to {line.end} in epoch {line.epoch}")
         if mirror.end != log.end:
@@ -193,7 +204,7 @@ class QuorumChecker(Checker):
             if self.committed.setdefault(line.end, line.chain) != line.chain:
                 self.violated("R5", f"{host.name} has committed other records up to {line.end} than others")
         if raft.hw > self.true_hw:
-            if raft.leading:
+            if seen.led == raft.epoch:  # a leader may commit, and resign for its removal, in the same input
                 self._majority(host, raft, seen)
             else:
                 what = f"{host.name} follows and has {raft.hw} committed"
@@ -206,12 +217,12 @@ class QuorumChecker(Checker):
         assert newest is not None
         if newest.epoch != raft.epoch:
             self.violated("R7", f"{host.name} committed {raft.hw} in epoch {raft.epoch} by a record of {newest.epoch}")
-        having = []
-        for voter in raft.voters.values():
-            other = self.seen.get(voter.endpoint)
+        having, voters = [], self.sets.in_force(seen.mirror, raft.hw)
+        for voter in voters:
+            other = self.copies.get(voter)
             if other is not None and other.durable >= raft.hw and other.mirror.chain_below(newest.end) == newest.chain:
-                having.append(voter.endpoint)
-        if len(having) * 2 <= len(raft.voters):
+                having.append(voter)
+        if len(having) * 2 <= len(voters):
             self.violated("R7", f"{host.name} committed {raft.hw}, which is durable only at {sorted(having)}")
 
     # --- Messages ---
@@ -242,7 +253,7 @@ class QuorumChecker(Checker):
                 )
             seen.shown = epoch
         if isinstance(body, Voted) and body.granted and not body.pre:
-            self._voted(host, seen, body.voter, body.directory_id, body.epoch, self._id_of(world, source, to))
+            self._voted(host, seen, body.voter, body.directory_id, body.epoch, self._id_of(to))
         elif isinstance(body, Vote) and not body.pre:
             self._own_vote(body)
 
@@ -260,14 +271,11 @@ class QuorumChecker(Checker):
         if state.epoch == epoch and state.voted_for != candidate:
             self.violated("R3", f"{voter} grants {candidate} epoch {epoch}, but durably voted {state.voted_for}")
 
-    def _id_of(self, world: World, source: str, to: str) -> int:
-        name = to.removeprefix("@").partition("#")[0]
-        raft = raft_of(world.hosts[source])
-        assert raft is not None
-        return next((number for number, voter in sorted(raft.voters.items()) if voter.endpoint == name), -1)
+    def _id_of(self, to: str) -> int:
+        return self._ids.get(to.removeprefix("@").partition("#")[0], -1)
 
     def _persisted(self, host: Host, seen: _Seen, epoch: int) -> QuorumState:
         """Return the epoch and the vote that are flushed. Read the disk only if the last known state may be too old."""
-        if seen.persisted.epoch < epoch or seen.persisted.voted_for < 0 or host.name in self.oracle.lossy_voters:
+        if seen.persisted.epoch < epoch or seen.persisted.voted_for < 0:
             seen.persisted = durable_quorum_state(host)
         return seen.persisted

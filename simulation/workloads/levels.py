@@ -70,6 +70,10 @@ class LevelsWorkload(Workload):
         for name in run.machines.names:
             if self.chance.random() < float(settings["old_share"]):
                 self.world.hosts[name].highest_level = 1
+        # A broker that the operator forgets: it keeps the earlier release, so the level must never rise.
+        self._forgotten = run.machines.brokers[-1:] if settings.get("forgets") else []
+        for name in self._forgotten:
+            self.world.hosts[name].highest_level = 1
         self.host(HOST, "admin", AdminActor(LeadershipCache(run.machines.brokers), self), [TOPIC_LEADERSHIP])
         self.clients = [HOST]
 
@@ -80,6 +84,7 @@ class LevelsWorkload(Workload):
 
     def _draw_step(self) -> None:
         old = [name for name in self.run.machines.names if self.world.hosts[name].highest_level < HIGHEST_LEVEL]
+        old = [name for name in old if name not in self._forgotten]
         if old and self.chance.random() < 0.5:
             self.ask(Install(self.chance.choice(old), HIGHEST_LEVEL))
         elif not self.raised:
