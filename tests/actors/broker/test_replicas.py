@@ -443,6 +443,16 @@ def test_strangers_are_removed_and_named() -> None:
     assert not [name for name in ctx.disk.list("") if name.startswith("orders")]
 
 
+def test_after_a_recovery_from_a_minority_strangers_are_kept_under_another_name() -> None:
+    ctx, recovered = written("abc"), MetadataImage()
+    recovered.recovered_at = 0
+    recover(ctx).remove_stray_logs(MetadataImage.from_snapshot(recovered.to_snapshot()), ctx)
+    recover(ctx).remove_stray_logs(MetadataImage(), ctx)
+    [kept] = [name for name in ctx.disk.list("") if name.startswith("orders")]
+    assert kept.endswith("-stray/")
+    assert any(name.endswith(".log") for name in ctx.disk.list(kept.rstrip("/")))
+
+
 def test_what_the_metadata_names_is_no_stranger() -> None:
     ctx = written("abc")
     replicas, replica = opened(ctx)

@@ -21,6 +21,8 @@ from barnabas.actors.messages.leadership import FetchLeadership
 from barnabas.actors.messages.metadata import MetadataUpdate
 from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.actors.messages.quorum import Vote, Voted
+from barnabas.actors.metadata.codec import encode_records
+from barnabas.actors.metadata.records import VotersChanged
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
 from barnabas.simulation.log_mirror import Line
@@ -113,6 +115,20 @@ def r8(calm: Calm) -> None:
     raft: Any = raft_of(calm.standby)
     raft.log.truncate_to(1)
     calm.look(calm.standby)
+
+
+def v1(calm: Calm) -> None:
+    raft: Any = raft_of(calm.active)
+    calm.sim.quorum.sets.changing = True
+    raft.log.append(encode_records([VotersChanged({raft.id: raft.voters[raft.id]})]), raft.epoch, 0)
+    calm.look(calm.active)
+
+
+def v3(calm: Calm) -> None:
+    calm.sim.quorum.votes.clear()
+    seen = calm.sim.quorum.seen[calm.active.name]
+    seen.led, seen.key = -1, ()
+    calm.look(calm.active)
 
 
 def r10(calm: Calm) -> None:
@@ -387,6 +403,8 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
     "R6": [r6],
     "R7": [r7_back, r7_majority],
     "R8": [r8],
+    "V1": [v1],
+    "V3": [v3],
     "R10": [r10],
     "R11": [r11],
     "R13": [r13],
