@@ -583,7 +583,7 @@ _REFUSED = (
         _long("metadata.max.retention.ms", 604_800_000),
     ),
     *_refused(
-        "The controllers of a cluster are those of its first start, and its data cannot come from ZooKeeper.",
+        "`barnabas controller add` makes a controller a voter, and data cannot come from ZooKeeper.",
         _flag("controller.quorum.auto.join.enable", "false"),
         _flag("zookeeper.metadata.migration.enable", "false", removed=True),
     ),
