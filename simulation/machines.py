@@ -45,6 +45,7 @@ class Machines:
         self.group_settings = GroupCoordinatorSettings()
         self.static_configs = {RETENTION_CHECK: "1000"}  # short, so that records expire within a run
         self.first_level = 1  # the cluster level of the new cluster
+        self.snapshot_records = SNAPSHOT_RECORDS
         self.last_epoch = LAST_EPOCH  # of transactional producers
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
         letter = "b" if shape.combined else "k"
@@ -132,7 +133,7 @@ class Machines:
             config = ControllerConfig(
                 number,
                 CLUSTER,
-                snapshot_records=SNAPSHOT_RECORDS,
+                snapshot_records=self.snapshot_records,
                 default_replication=self.shape.replication,
                 default_configs={"min.insync.replicas": str(self.shape.min_insync)},
                 static_configs=self.static_configs,

@@ -35,7 +35,7 @@ from ..workload import Command, Settings, Workload
 if TYPE_CHECKING:
     from ..run import Simulation
 
-HOST = "operator"
+HOST = "elector"
 TIMEOUT_MS = 6_000
 REPAIR_US = 500_000  # between two steps of the operator after the last fault
 
@@ -96,6 +96,7 @@ class VotersWorkload(Workload):
             "disks": random.choice((0.0, 0.1, 0.3)),  # the share of the steps that swap a disk
             "aimed": random.choice((0.0, 0.3, 0.7)),  # the share of the changes that get a fault of their own
             "listed": random.random() < 0.5,  # the cluster files name all controllers, not only the voters
+            "snapshot_records": random.choice((4, 10, 60)),  # few, so that new disks begin with a snapshot
         }
 
     @classmethod
@@ -109,6 +110,7 @@ class VotersWorkload(Workload):
         self._machines, self._sets = run.machines, run.quorum.sets
         self._sets.changing = True
         self._machines.first_level = max(self._machines.first_level, AddVoter.since_level)
+        self._machines.snapshot_records = int(settings["snapshot_records"])
         for _ in range(int(settings["spares"])):
             self._machines.add_controller()
         if not settings["listed"]:
