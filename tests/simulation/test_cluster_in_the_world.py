@@ -126,9 +126,9 @@ def test_a_corrupted_batch_of_a_follower_is_found_quarantined_and_fetched_anew()
     path = f"orders-0/{0:020d}.log"
     content = cluster.disk(victim).read(path, 0, cluster.disk(victim).size(path) or 0)
     position, header = list(iter_headers(content))[5]
-    cluster.disk(victim).corrupt(path, position + header.size - 1, 3)
     cluster.world.start(victim)
     cluster.until(cluster.whole, 20_000)
+    cluster.disk(victim).corrupt(path, position + header.size - 1, 3)
     # No request reads the damaged batch while the broker is a follower. As a new leader it must find the damage before
     # it serves records.
     cluster.lead_from(victim)
