@@ -146,13 +146,20 @@ def _refuse_foreign_broker(admin: "Admin", formatted: "FormattedCluster", number
 
 
 def run_replace(arguments: argparse.Namespace) -> int:
+    from ..actors.messages.voters import AddVoter
+    from ..cluster.launch.readiness import wait_until
     from ..cluster.launch.scaling import renewed
 
     number: int = arguments.controller
     with admin_of(arguments) as admin:
-        _, formatted = _before_a_change(arguments, admin)
+        _, formatted = _before_a_change(arguments, admin, awaits_level=True)
         if formatted is not None and (node := _listed(formatted, number)) is not None:
             _start(formatted, number, changed=renewed(formatted, node))
+            wait_until(
+                lambda: admin.describe_cluster(arguments.timeout).level >= AddVoter.since_level,
+                "the cluster level cannot rise until all nodes run, and is still 1",
+                arguments.timeout,
+            )
         if admin.replace_controller(number, arguments.timeout):
             _done(arguments, admin, f"controller {number} votes with its new data directory")
         else:
@@ -181,22 +188,24 @@ def _listed(formatted: "FormattedCluster", number: int) -> "NodeConfig | None":
 
 
 def _before_a_change(
-    arguments: argparse.Namespace, admin: "Admin"
+    arguments: argparse.Namespace, admin: "Admin", *, awaits_level: bool = False
 ) -> "tuple[QuorumDescribed, FormattedCluster | None]":
     """Refuse what the cluster would refuse only after a node was started. Also return the cluster of the data
     directory; None if the command must start and stop no node, because `barnabas up` has not started them.
+
+    `awaits_level`: the level that `up` wants may be waiting for the very controller that the command starts.
     """
     from ..actors.messages.voters import AddVoter
     from ..cluster.directory.discovery import existing
     from ..cluster.directory.layout import ClusterRefused
 
-    quorum = admin.describe_quorum(arguments.timeout)
-    if (level := admin.describe_cluster(arguments.timeout).level) < AddVoter.since_level:
-        raise ClusterRefused(
-            f"at cluster level {level} the voters cannot change: run `barnabas cluster upgrade` first."
-        )
-    formatted = None if elsewhere(arguments) else existing(data_of(arguments))
-    return quorum, formatted if formatted is not None and formatted.here is None else None
+    quorum, level = admin.describe_quorum(arguments.timeout), admin.describe_cluster(arguments.timeout).level
+    found = None if elsewhere(arguments) else existing(data_of(arguments))
+    formatted = found if found is not None and found.here is None else None
+    coming = formatted.wanted_level if awaits_level and formatted is not None else level
+    if max(level, coming) < AddVoter.since_level:
+        raise ClusterRefused(f"the voters cannot change at cluster level {level}: run `barnabas cluster upgrade`.")
+    return quorum, formatted
 
 
 def _start(formatted: "FormattedCluster", number: int, *, changed: bool) -> None:

@@ -6,21 +6,21 @@ from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
-from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, Reassignment
+from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, QuorumDescribed, Reassignment
 from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
-from .admin_quorum import AdminQuorum
 from .admin_security import AdminSecurity
 from .admin_transactions import AdminTransactions
 from .arguments import ConfigValue
 from .internals.admin_core import broker_name, config_changes
 from .internals.core import wait_for_steps
+from .internals.quorum_core import QuorumCore
 from .internals.signatures import checked
 
 
 @checked()
-class Admin(AdminGroups, AdminTransactions, AdminSecurity, AdminQuorum):
+class Admin(AdminGroups, AdminTransactions, AdminSecurity, QuorumCore):
     """The blocking admin client. Several threads may share one. After a fork the child process needs a new one.
 
     `bootstrap` lists the first brokers to contact: "host:port,host:port", or a sequence of these. `access` is the
@@ -170,6 +170,34 @@ class Admin(AdminGroups, AdminTransactions, AdminSecurity, AdminQuorum):
         Raises Refused unless all nodes run and know the level. With `validate_only`, it only checks this.
         """
         self._upgrade_cluster(level, validate_only, timeout).wait()
+
+    def describe_quorum(self, timeout: float = 30.0) -> QuorumDescribed:
+        """Describe the voters and the observers among the controllers, as the active one sees them. Raises Refused if
+        the cluster has no majority.
+        """
+        return wait_for_steps(self._describe_quorum(timeout))
+
+    def add_controller(self, controller: int, timeout: float = 30.0) -> None:
+        """Let a controller vote that runs as an observer, as soon as it has caught up.
+
+        Raises Refused if the id votes already (DUPLICATE_VOTER), or if the observer does not run, the voters have no
+        majority or another change is under way (OPERATION_NOT_ATTEMPTED).
+        """
+        wait_for_steps(self._add_controller(controller, timeout))
+
+    def remove_controller(self, controller: int, timeout: float = 30.0) -> None:
+        """Take the vote from a controller. If it runs, it becomes an observer.
+
+        Raises Refused if it does not vote (VOTER_NOT_FOUND), if it is the last voter, or if the other voters that run
+        would be no majority.
+        """
+        wait_for_steps(self._remove_controller(controller, timeout))
+
+    def replace_controller(self, controller: int, timeout: float = 30.0) -> bool:
+        """Move the vote of a controller to its new data directory, with which it runs as an observer. Return False if
+        it runs with the directory that votes. After an exception, the call can safely be repeated. Raises Refused.
+        """
+        return wait_for_steps(self._replace_controller(controller, timeout))
 
     def describe_logs(
         self, broker: int, partitions: Sequence[Partition] | None = None, timeout: float = 30.0

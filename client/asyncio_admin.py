@@ -10,20 +10,20 @@ from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
-from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, Reassignment
+from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, QuorumDescribed, Reassignment
 from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .arguments import ConfigValue
 from .asyncio_admin_groups import AsyncAdminGroups
-from .asyncio_admin_quorum import AsyncAdminQuorum
 from .asyncio_admin_security import AsyncAdminSecurity
 from .asyncio_admin_transactions import AsyncAdminTransactions
 from .internals.admin_core import broker_name, config_changes
+from .internals.quorum_core import QuorumCore
 from .internals.signatures import checked
 
 
 @checked()
-class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity, AsyncAdminQuorum):
+class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity, QuorumCore):
     """The admin client for asyncio. Arguments, results and exceptions are those of `Admin`.
 
     A client belongs to the event loop that first used it. After a fork the child process needs a new one. Cancelling a
@@ -176,6 +176,34 @@ class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity, A
         Raises Refused unless all nodes run and know the level. With `validate_only`, it only checks this.
         """
         await self._bridge.answer(self._upgrade_cluster(level, validate_only, timeout))
+
+    async def describe_quorum(self, timeout: float = 30.0) -> QuorumDescribed:
+        """Describe the voters and the observers among the controllers, as the active one sees them. Raises Refused if
+        the cluster has no majority.
+        """
+        return await self._bridge.steps(self._describe_quorum(timeout))
+
+    async def add_controller(self, controller: int, timeout: float = 30.0) -> None:
+        """Let a controller vote that runs as an observer, as soon as it has caught up.
+
+        Raises Refused if the id votes already (DUPLICATE_VOTER), or if the observer does not run, the voters have no
+        majority or another change is under way (OPERATION_NOT_ATTEMPTED).
+        """
+        await self._bridge.steps(self._add_controller(controller, timeout))
+
+    async def remove_controller(self, controller: int, timeout: float = 30.0) -> None:
+        """Take the vote from a controller. If it runs, it becomes an observer.
+
+        Raises Refused if it does not vote (VOTER_NOT_FOUND), if it is the last voter, or if the other voters that run
+        would be no majority.
+        """
+        await self._bridge.steps(self._remove_controller(controller, timeout))
+
+    async def replace_controller(self, controller: int, timeout: float = 30.0) -> bool:
+        """Move the vote of a controller to its new data directory, with which it runs as an observer. Return False if
+        it runs with the directory that votes. After an exception, the call can safely be repeated. Raises Refused.
+        """
+        return await self._bridge.steps(self._replace_controller(controller, timeout))
 
     async def describe_logs(
         self, broker: int, partitions: Sequence[Partition] | None = None, timeout: float = 30.0

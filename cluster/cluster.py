@@ -42,8 +42,8 @@ from .config.overrides import (
     with_topics,
 )
 from .config.settings import Faults, Library, Like, LinkKind, Mechanism
-from .directory.discovery import existing
-from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted
+from .directory.formatting import identity_in
+from .directory.layout import ClusterRefused, FormattedCluster, known_node, read_formatted, write_formatted
 from .directory.own_secrets import own_access
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
 from .directory.securing import is_secure
@@ -279,6 +279,7 @@ class Cluster:
             self.kill(node)
         forget_control(self.directory)
         load_into(self.formatted, snapshot)
+        self._note_directories()
         self._passwords = dict(snapshot.passwords)
         if self._data is not None:
             os.sync()  # the checkpoints among the copies say that the records are on disk
@@ -294,6 +295,15 @@ class Cluster:
         fork._origin = snapshot
         fork._passwords |= snapshot.passwords
         return fork.start()
+
+    def _note_directories(self) -> None:
+        """Store the present directory ids, after directories were replaced. The backend has the same dictionary."""
+        formatted, before = self.formatted, dict(self.formatted.directories)
+        for node in formatted.config.nodes:
+            if (identity := identity_in(node, formatted.config.data_of(node))) is not None:
+                formatted.directories[node.id] = identity.directory_id
+        if formatted.directories != before:
+            write_formatted(formatted)
 
     def _heal_and_resume(self) -> None:
         with suppress(NotPossible):  # direct links between processes have no faults
@@ -520,7 +530,7 @@ class Cluster:
             backend.kill(node)
         shutil.rmtree(self.formatted.config.data_of(config), ignore_errors=True)
         renewed(self.formatted, config)
-        self.formatted.directories.update(existing(self.directory).directories)  # the backend shares them
+        self._note_directories()
         backend.start([node])
         self._own_admin().replace_controller(node)
 

@@ -9,7 +9,7 @@ without a leader, and its replicas compare their logs as after a power failure (
 unknown partitions aside, and do not delete them.
 """
 
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -112,10 +112,11 @@ def _survivor(formatted: FormattedCluster, node: NodeConfig) -> Survivor | None:
     image, whole = image_in(directory)
     if identity is None or (identity.cluster_id, identity.node_id) != (formatted.cluster_id, node.id) or not image.end:
         return None
-    try:
-        return Survivor(node, identity, image, whole and quorum_state.read(FileReader(directory)) is not None)
-    except StorageError:
-        return Survivor(node, identity, image, False)
+    reader, intact = FileReader(directory), False
+    with suppress(StorageError):
+        flushed = recovery_point.RecoveryPoint().read(reader, fresh=False) or 0
+        intact = whole and image.end >= flushed and quorum_state.read(reader) is not None
+    return Survivor(node, identity, image, intact)
 
 
 def _unknown_logs(directory: Path, broker: int, image: MetadataImage) -> list[Path]:

@@ -116,7 +116,8 @@ def refuse_late_founder(config: ClusterConfig, node_id: int, cluster_id: str) ->
     from ..directory.own_secrets import own_access
     from .restart_policy import listens
 
-    if not _node(config, node_id).is_controller:
+    own = _node(config, node_id)
+    if not own.is_controller or identity_in(own, config.data_of(own)) is not None:
         return
     running = [node.address for node in config.brokers if node.endpoint.port and listens(node.endpoint)]
     if not running:

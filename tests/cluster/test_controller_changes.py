@@ -80,7 +80,9 @@ def test_an_edited_file_adds_observers_and_only_calls_change_the_voters(tmp_path
         assert list(voters(cluster)) == [1]
         assert voter_advice(cluster.formatted)[3] == "controller 3 does not vote: run `barnabas controller add 3`"
         with pytest.raises(ClusterRefused, match="add --join"):
-            refuse_late_founder(cluster.formatted.config, 2, cluster.formatted.cluster_id)
+            refuse_late_founder(
+                cluster.formatted.config.with_data(str(tmp_path / "elsewhere")), 2, cluster.formatted.cluster_id
+            )
 
         async def add() -> None:
             async with AsyncAdmin(cluster.access) as other:
@@ -119,6 +121,7 @@ def test_a_fork_never_speaks_to_the_quorum_of_its_original() -> None:
             assert (after.observers, admin.list_topics()) == ([], [])
 
 
+@pytest.mark.filterwarnings("ignore:node . cannot start")
 def test_a_recovery_keeps_the_logs_and_records_that_its_metadata_does_not_know(tmp_path: Path, capsys: Capture) -> None:
     """The surviving controller missed a topic, and that broker 1 fell out of the in-sync replicas."""
     config = load(CONFIGS / "separate-controllers.toml")
@@ -143,7 +146,14 @@ def test_a_recovery_keeps_the_logs_and_records_that_its_metadata_does_not_know(t
     assert files == {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     assert main([*recover, "--unsafe", "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["lost_voters"] == lost
+    identities = [tmp_path / f"node-{node}" / "meta.properties" for node in (2, 3)]
+    for path in identities:
+        path.write_bytes(b"")  # broker 1 starts alone
     with threads(tmp_path, config) as cluster, cluster.admin() as admin:
+        assert cluster.leader("orders", 0) == -1
+        for path in identities:
+            path.write_bytes(files[path])
+        cluster.restart(2, 3)
         for node in lost:
             admin.add_controller(node)
         write(cluster, "orders", range(20, 30))
