@@ -1,18 +1,20 @@
-"""`container`: one broker that the variables of Kafka's container images configure."""
+"""`container`: one node that the variables of Kafka's container images configure."""
 
 import argparse
 import os
-from contextlib import nullcontext
+from contextlib import ExitStack
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from .common.arguments import Commands, WrongUsage, add_data, data_of
+from .common.ending_signals import interrupt_on_ending_signals
 from .common.log_format import add_log_format, json_log
 from .common.output import say
 from .nodes import run_in_foreground
 
 if TYPE_CHECKING:
-    from ..cluster.config.settings import ClusterConfig
+    from ..cluster.launch.kafka_environment import Service
 
 METRICS = "BARNABAS_METRICS"
 
@@ -23,10 +25,12 @@ def register(commands: Commands) -> None:
         help="run one broker that KAFKA_ variables configure, as Kafka's images do",
         examples="""
             barnabas container --data /var/lib/barnabas
+            barnabas container --make-secrets --data keys     once, for a secure cluster
         """,
         notes="It reads the variables of the images of Apache, Confluent, Bitnami and Wurstmeister, such as\n"
         "KAFKA_LISTENERS or KAFKA_CFG_LOG_DIRS, and names those without an effect. By default it listens\n"
         "at port 9092 of all interfaces, without authentication; the usual variables turn on TLS and SASL.\n"
+        "With several KAFKA_CONTROLLER_QUORUM_VOTERS, the containers form one cluster.\n"
         "With SCHEMA_REGISTRY_LISTENERS or SCHEMA_REGISTRY_HOST_NAME, a schema registry runs beside the broker.",
     )
     add_data(container)
@@ -35,21 +39,27 @@ def register(commands: Commands) -> None:
         metavar="[HOST:]PORT",
         help=f"serve metrics and health checks; without a host at all interfaces (default: ${METRICS})",
     )
+    container.add_argument(
+        "--make-secrets", action="store_true", help="create DATA/secrets, for $BARNABAS_SECRETS of all nodes, and end"
+    )
     add_log_format(container)
     container.set_defaults(run=run_container)
 
 
 def run_container(arguments: argparse.Namespace) -> int:
     from ..cluster.launch.companion import companion
-    from ..cluster.launch.container_data import container_service, mounted_volume, prepare_broker
+    from ..cluster.launch.container_data import container_service, install_secrets, mounted_volume, prepare_broker
     from ..cluster.launch.registry_environment import read_registry
     from .common.kafka_ports import with_protocol
 
+    if arguments.make_secrets:
+        return _make_secrets(data_of(arguments))
     service = container_service(os.environ)
-    registry = read_registry(os.environ, service.listeners)
-    service = service._replace(config=_with_metrics(service.config, arguments.metrics or os.environ.get(METRICS)))
-    log = json_log(arguments, service.config.nodes[0].id)
+    registry = read_registry(os.environ, service.listeners, alone=len(service.config.nodes) == 1)
+    service = _with_metrics(service, arguments.metrics or os.environ.get(METRICS))
+    log = json_log(arguments, service.node_id)
     warn = say if log is None else log.text
+    tell = partial(print, flush=True)
     if unused := sorted([*service.ignored, *service.harmless, *registry.harmless]):
         warn(f"these settings have no effect: {', '.join(unused)}")
     for sentence in service.closed:
@@ -57,31 +67,53 @@ def run_container(arguments: argparse.Namespace) -> int:
     if service.zookeeper:
         warn("this broker is a cluster of its own: it does not use ZooKeeper, and knows no other broker")
     service = service._replace(log_dir=service.log_dir or mounted_volume(os.environ))
-    formatted = prepare_broker(service, data_of(arguments), warn, registry.http)
-    [node] = formatted.config.brokers
-    print(f"node {node.id} has its data in {formatted.config.data_of(node)}")
-    for listener in service.listeners:
-        print(f"listener {listener.name} at {listener.address}, advertised as {with_protocol(listener)}", flush=True)
-    if node.metrics is not None:
-        print(f"metrics and health checks at {node.metrics}", flush=True)
-    beside = formatted.config.registry
-    if beside is not None:
-        print(f"node {beside.id} is a schema registry at {beside.http}", flush=True)
-    with nullcontext() if beside is None else companion(formatted, beside.id, partial(print, flush=True)):
+    install_secrets(service, data_of(arguments))
+    with ExitStack() as beside_the_node:
+        if len(service.config.nodes) == 1:
+            formatted = prepare_broker(service, data_of(arguments), warn, registry.http)
+            [node] = formatted.config.brokers
+        else:
+            from ..cluster.launch.container_member import getting_the_vote, prepare_member
+
+            interrupt_on_ending_signals()  # it may wait long, and the first process of a container has no defaults
+            formatted = prepare_member(service, data_of(arguments), warn)
+            node = formatted.config.node(service.node_id)
+            if node.is_controller:
+                beside_the_node.enter_context(getting_the_vote(formatted, node, tell))
+        tell(f"node {node.id} has its data in {formatted.config.data_of(node)}")
+        for listener in service.listeners:
+            tell(f"listener {listener.name} at {listener.address}, advertised as {with_protocol(listener)}")
+        if node.metrics is not None:
+            tell(f"metrics and health checks at {node.metrics}")
+        if (beside := formatted.config.registry) is not None:
+            tell(f"node {beside.id} is a schema registry at {beside.http}")
+            beside_the_node.enter_context(companion(formatted, beside.id, tell))
         return run_in_foreground(formatted, node.id, service.users, json_log(arguments, node.id))
 
 
-def _with_metrics(config: "ClusterConfig", given: str | None) -> "ClusterConfig":
+def _make_secrets(data: Path) -> int:
+    from ..cluster.config.settings import ClusterConfig, ClusterOptions
+    from ..cluster.directory.secret_files import SecretFiles
+    from ..cluster.directory.securing import check_switch, make_secrets
+
+    config = ClusterConfig((), ClusterOptions(data=str(data), secure=True))
+    check_switch(config, opening=False)
+    make_secrets(config)
+    print(f"the secrets are in {SecretFiles(data).directory}: mount them into each container, at $BARNABAS_SECRETS")
+    return 0
+
+
+def _with_metrics(service: "Service", given: str | None) -> "Service":
     from msgspec.structs import replace
 
     from ..cluster.config.addresses import parse_address
     from ..transport.endpoints import EVERY_INTERFACE
 
     if not given:
-        return config
+        return service
     at = parse_address(f"{EVERY_INTERFACE}:{given}" if given.isdecimal() else given)
     if at is None or not at.port:
         raise WrongUsage(
             f"the address for metrics is {given!r}, expected PORT or HOST:PORT with a port from 1 to 65535"
         )
-    return replace(config, nodes=(replace(config.nodes[0], metrics=at.plain),))
+    return service._replace(config=service.config.with_node(replace(service.node, metrics=at.plain)))

@@ -10,6 +10,7 @@ import ssl
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from ipaddress import ip_address
+from pathlib import Path
 from typing import NamedTuple, get_args
 
 from ...actors.messages.security import Scram
@@ -17,9 +18,10 @@ from ...actors.metadata.authorizer import SUPER_USERS
 from ...actors.metadata.scram_keys import ITERATIONS, credential_of_salted
 from ...bench.kafka_connection import KafkaConnection
 from ...cluster.config import jaas
-from ...cluster.config.listeners import PASSWORD_MECHANISMS
-from ...cluster.config.settings import Listener, SecurityProtocol
+from ...cluster.config.listeners import PASSWORD_MECHANISMS, preferred_mechanism
+from ...cluster.config.settings import FIRST_USER, Listener, SecurityProtocol
 from ...cluster.config.toml_files import ConfigError
+from ...cluster.directory.secret_files import SecretFiles
 from ...cluster.launch.container_data import container_service
 from ...cluster.launch.kafka_environment import Service
 from ...cluster.launch.kafka_security import JAAS_OPTION
@@ -107,7 +109,10 @@ def _own(connection: KafkaConnection, place: str) -> Login:
     if listener is None:
         return Login()
     context = None
-    if listener.has_tls:  # as between Kafka's brokers, the broker's certificate is also that of the client
+    if listener.has_tls and listener.certificate is None and service.secrets is not None:
+        authority = text_of(str(Path(service.secrets, SecretFiles(Path()).authority.name)))
+        context = client_context(TlsSettings("", ca=authority), check_host=False)
+    elif listener.has_tls:  # as between Kafka's brokers, the broker's certificate is also that of the client
         own = tls_settings(service.config, listener)
         shown = own.certificate if listener.client_auth != "none" else ""
         context = client_context(TlsSettings(shown, own.key, own.key_password, certificates_in(own)), check_host=False)
@@ -122,6 +127,9 @@ def _own_user(service: Service, listener: Listener) -> tuple[str, str, str]:
         if mechanism in listener.mechanisms
         for user in (listener.users if mechanism == "PLAIN" else service.users).items()
     ]
+    if not logins and service.secrets is not None:
+        password = text_of(str(Path(service.secrets, SecretFiles(Path()).password.name)))
+        return preferred_mechanism(listener), FIRST_USER, password.strip()
     if not logins:
         raise LoginRefused(f"The variables have no user for the listener {listener.name}: give --command-config.")
     supers = [name.strip() for name in service.config.broker.given.get(SUPER_USERS, "").split(";")]

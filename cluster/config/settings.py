@@ -374,6 +374,10 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
         """Return the absolute path of the node's data directory."""
         return Path(node.data or Path(self.cluster.data, f"node-{node.id}")).absolute()
 
+    def with_node(self, changed: NodeConfig) -> "ClusterConfig":
+        """Return this configuration with `changed` in place of the node with its id."""
+        return replace(self, nodes=tuple(changed if node.id == changed.id else node for node in self.nodes))
+
     def with_level(self, level: Level) -> "ClusterConfig":
         """Return this configuration with another pin of the cluster level."""
         return replace(self, cluster=replace(self.cluster, level=level))

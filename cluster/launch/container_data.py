@@ -7,6 +7,7 @@ place. Without either it is in DATA/node-ID. A schema registry has its few files
 
 import os
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from msgspec.structs import asdict, replace
@@ -20,8 +21,11 @@ from ..config.settings import NO_KAFKA_PORT, ClusterConfig, NodeConfig
 from ..config.toml_files import ConfigError
 from ..directory.formatting import data_names, identity_in, make_identity, new_id
 from ..directory.layout import RUNTIME_FILE, ClusterRefused, FormattedCluster, Listener, read_formatted
+from ..directory.own_secrets import read_secret, write_secret
 from ..directory.process_registry import living
-from .kafka_environment import Service, read_service
+from ..directory.secret_files import SecretFiles
+from ..directory.securing import check_switch, is_secure
+from .kafka_environment import SECRETS, Service, read_service
 from .kafka_variables import Setting
 from .supervisor import prepare
 
@@ -88,6 +92,22 @@ def mounted_volume(environment: Mapping[str, str]) -> str | None:
     return next(found, None)
 
 
+def install_secrets(service: Service, data: Path) -> None:
+    """Copy the mounted secrets of a secure cluster into its data directory. Raises ClusterRefused."""
+    if service.secrets is None:
+        if is_secure(data):
+            raise ClusterRefused(f"the cluster in {data} is secure, and would be open without {SECRETS}: set it again.")
+        return
+    files = SecretFiles(data)
+    shared = (files.cluster_key, files.authority, files.authority_key, files.password)
+    texts = {path: read_secret(Path(service.secrets, path.name)) for path in shared}
+    check_switch(service.config, opening=False)
+    with suppress(OSError):  # the write says why
+        files.directory.mkdir(0o700, parents=True)
+    for path, text in texts.items():
+        write_secret(path, text + "\n")
+
+
 def prepare_broker(
     service: Service, data: Path, say: Callable[[str], None], http: Endpoint | None = None
 ) -> FormattedCluster:
@@ -103,7 +123,7 @@ def prepare_broker(
         config = config.with_level(stored.config.cluster.level)
     node = _placed(config, service.log_dir, stored, say)
     directory = config.data_of(node)
-    _refuse_kafka_data(directory)
+    refuse_kafka_data(directory)
     identity = identity_in(node, directory)
     if identity is not None and identity.node_id != node.id and identity.voters == (identity.node_id,):
         node = replace(node, id=identity.node_id, data=str(directory))
@@ -170,7 +190,7 @@ def _placed(
     return replace(node, id=before.id, data=None)
 
 
-def _refuse_kafka_data(directory: Path) -> None:
+def refuse_kafka_data(directory: Path) -> None:
     path = directory / IDENTITY
     if path.is_file() and (text := path.read_bytes()).startswith(b"#") and b"crc=" not in text:
         raise ClusterRefused(f"{directory} has the data of Apache Kafka, which Barnabas cannot use: use a new volume.")

@@ -33,8 +33,13 @@ def create_first_user(admin: Admin, formatted: FormattedCluster) -> bool:
         new = _create(admin, password)
     except (BarnabasError, ValueError) as error:
         raise ClusterRefused(f"the user {FIRST_USER} cannot be created: {str(error).removesuffix('.')}.") from None
-    write_secret(formatted.directory / CREATED_FILE, formatted.cluster_id + "\n")
+    note_first_user(formatted)
     return new
+
+
+def note_first_user(formatted: FormattedCluster) -> None:
+    """Keep later starts on this machine from creating the user. Raises ClusterRefused."""
+    write_secret(formatted.directory / CREATED_FILE, formatted.cluster_id + "\n")
 
 
 def _create(admin: Admin, password: str) -> bool:

@@ -64,7 +64,7 @@ class SecuritySettings:
         for _, text in listener_problems(listener, full, exposed):
             raise ConfigError(f"the listener {listener.name} {text}.")
         try:
-            if listener.protocol != "PLAINTEXT":
+            if listener.protocol != "PLAINTEXT" and (full.certificate or not full.has_tls):  # else the start makes it
                 login_settings(config, full, lambda line: None)
         except ClusterRefused as refusal:
             raise ConfigError(str(refusal)) from None
@@ -102,8 +102,8 @@ class SecuritySettings:
         if certificate is None:
             certificate = self._of_bitnami("keystore")
             key = f"{certificate[:-4]}.key" if certificate and certificate.endswith(".pem") else None
-            default = default or "required"  # as in Bitnami's image
-        if certificate is None:
+            default = default or (certificate and "required")  # as in Bitnami's image
+        if certificate is None and not config.cluster.secure:
             raise ConfigError(
                 f"the listener {listener.name} uses {listener.protocol}, expected a keystore in PEM or PKCS12: set "
                 "KAFKA_SSL_KEYSTORE_LOCATION."

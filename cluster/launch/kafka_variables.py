@@ -51,7 +51,7 @@ class Settings(NamedTuple):
 
     configs: dict[str, Setting]  # by Kafka's name
     security: dict[str, Setting]  # for TLS and SASL at listeners, by `dotted` name
-    of_nodes: list[str]  # the sources of settings for security between nodes, which a single node does not need
+    of_nodes: list[str]  # the sources of settings for security between nodes, which do not use TLS or SASL
     ignored: list[str]  # the sources of all others
 
 

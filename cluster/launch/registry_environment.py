@@ -49,8 +49,12 @@ class RegistrySettings(NamedTuple):
     harmless: list[str]  # variables without an effect
 
 
-def read_registry(environment: Mapping[str, str], listeners: Sequence[Listener]) -> RegistrySettings:
-    """Read the variables for a registry beside a broker with these listeners. Raises ConfigError."""
+def read_registry(
+    environment: Mapping[str, str], listeners: Sequence[Listener], *, alone: bool = True
+) -> RegistrySettings:
+    """Read the variables for a registry beside a broker with these listeners, which may be `alone` in its cluster.
+    Raises ConfigError.
+    """
     given = {
         name: Setting(variable, value.strip())
         for variable, value in sorted(environment.items())
@@ -60,6 +64,9 @@ def read_registry(environment: Mapping[str, str], listeners: Sequence[Listener])
         del given[name]  # Kubernetes sets these too
     if _SWITCHES.isdisjoint(given):
         return RegistrySettings(None, [setting.source for setting in given.values()])
+    if not alone:
+        variable = given[min(_SWITCHES & given.keys())].source
+        raise ConfigError(f"{variable} asks for a registry, which only a single broker or a cluster file can have.")
     http = _listener(given.pop("LISTENERS")) if "LISTENERS" in given else _everywhere(given.pop("PORT", None))
     if any(host_and_port(listener.address)[1] == http.port for listener in listeners):
         raise ConfigError(f"the registry and the broker both have the port {http.port}: change {PREFIX}LISTENERS.")

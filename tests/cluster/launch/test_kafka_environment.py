@@ -96,7 +96,6 @@ def test_the_id_of_the_node(variables, node):
         ("_SECURITY_PROTOCOL=sasl_ssl", "asks for encryption"),
         ("_OPTS=-Djava.security.auth.login.config=/secret", "asks for encryption"),
         ("ALLOW_PLAINTEXT_LISTENER=no", "only PLAINTEXT"),
-        ("_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1", "several nodes"),
         ("_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1 _CFG_NODE_ID=2", "several nodes"),
         ("_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:1,b:1", "several nodes"),
         ("_CFG_PROCESS_ROLES=broker", "several nodes"),

@@ -1,0 +1,179 @@
+"""Containers of a cluster: what their variables mean, and what they do with an empty or a foreign volume."""
+
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from urllib.request import urlopen
+
+import pytest
+
+from barnabas import Admin, Producer
+from barnabas.cli.main import main
+from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
+from barnabas.cluster.config.shipped import CONFIGS
+from barnabas.cluster.config.toml_files import ConfigError
+from barnabas.cluster.directory.formatting import make_identity
+from barnabas.cluster.directory.layout import ClusterRefused
+from barnabas.cluster.launch import first_contact
+from barnabas.cluster.launch.container_data import install_secrets
+from barnabas.cluster.launch.container_member import prepare_member
+from barnabas.cluster.launch.kafka_environment import read_service
+from barnabas.cluster.launch.kafka_quorum import PORT_SHIFT
+from barnabas.cluster.launch.registry_environment import read_registry
+from barnabas.storage.identity import DirectoryIdentity
+from support.real_clusters import eventually, home
+
+STATEFUL_SET = (CONFIGS / "examples" / "statefulset.yaml").read_text()
+USUAL = "KAFKA_NODE_ID=2 KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093 KAFKA_LISTENERS=PLAINTEXT://:9092"
+
+
+def variables(text=""):
+    return dict(word.split("=", 1) for word in f"{USUAL} {text}".split())
+
+
+def loopback_ports(count):
+    """Return free ports, above each of which the broadcast port is free too."""
+    while True:
+        ports = [each.port for each in free_ports([Endpoint("127.0.0.1", 0)] * count)]
+        above = {port + PORT_SHIFT for port in ports}
+        if above.isdisjoint(ports) and not any(is_taken(Endpoint("127.0.0.1", port)) for port in above):
+            return ports
+
+
+def test_the_voters_become_the_nodes_and_another_id_is_only_a_broker():
+    voter = read_service(variables("KAFKA_DEFAULT_REPLICATION_FACTOR=3 KAFKA_BROKER_RACK=r"))
+    assert (voter.node.address, voter.node.broadcast, voter.node.rack) == ("tcp://b:9093", "tcp://b:10093", "r")
+    broker = read_service(variables("KAFKA_NODE_ID=4 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://d:9092"))
+    assert (broker.node.address, broker.node.actors) == ("tcp://d:10092", ("broker",))
+    assert [node.id for node in broker.config.controllers] == [1, 2, 3]
+
+
+@pytest.mark.parametrize(
+    ("changes", "sentence"),
+    [
+        ("KAFKA_NODE_ID=", "expected KAFKA_NODE_ID"),
+        ("KAFKA_PROCESS_ROLES=controller", "each voter is a broker too"),
+        ("KAFKA_NODE_ID=4 KAFKA_PROCESS_ROLES=broker,controller", "lacks node 4"),
+        ("KAFKA_CONTROLLER_QUORUM_VOTERS=2@a:1,2@b:1", "twice"),
+        ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@0.0.0.0:1", "expected ID@HOST:PORT"),
+        ("KAFKA_CONTROLLER_QUORUM_VOTERS=a:1,b:1", "expected ID@HOST:PORT"),
+        ("KAFKA_LISTENERS=PLAINTEXT://:10093", "which the nodes need"),
+        ("KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", "open to everybody"),
+        ("KAFKA_LISTENERS=A://:1,CONTROLLER://:2 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SSL", "to everybody"),
+        ("KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "open to everybody"),
+    ],
+)
+def test_variables_that_cannot_make_a_cluster_are_refused(changes, sentence):
+    with pytest.raises(ConfigError, match=sentence):
+        read_service(variables(changes))
+
+
+def test_a_cluster_has_no_registry_and_kafka_container_no_cluster():
+    with pytest.raises(ConfigError, match="only a single broker"):
+        read_registry({"SCHEMA_REGISTRY_HOST_NAME": "b"}, [], alone=False)
+    with pytest.raises(ConfigError, match="several nodes"):
+        read_service(variables(), port=9092)
+
+
+@pytest.mark.parametrize(
+    ("identity", "sentence"),
+    [
+        (DirectoryIdentity("cluster", 2, "directory", (2,)), "only the first voter may"),
+        (DirectoryIdentity("cluster", 2, "directory", (1, 2, 3)), "with a cluster file"),
+        (DirectoryIdentity("cluster", 3, "directory"), "belongs to node 3"),
+    ],
+)
+def test_the_volume_of_another_quorum_or_node_is_refused(tmp_path, identity, sentence):
+    make_identity(tmp_path / "node-2", identity)
+    with pytest.raises(ClusterRefused, match=sentence):
+        prepare_member(read_service(variables()), tmp_path, print)
+
+
+def test_a_secure_node_gets_its_certificate_and_never_starts_without_its_secrets(tmp_path):
+    data = tmp_path / "data"
+    service = read_service(variables(f"BARNABAS_SECRETS={tmp_path}/keys/secrets KAFKA_LISTENERS=SASL_SSL://:9092"))
+    with pytest.raises(ClusterRefused, match=r"cluster\.key cannot be read"):
+        install_secrets(service, data)
+    assert main(["container", "--make-secrets", "--data", str(tmp_path / "keys")]) == 0
+    install_secrets(service, data)
+    make_identity(data / "node-2", DirectoryIdentity("cluster", 2, "directory"))
+    assert prepare_member(service, data, print).founders == {}
+    assert (data / "secrets" / "server.pem").exists()
+    with pytest.raises(ClusterRefused, match="would be open"):
+        install_secrets(read_service(variables()), data)
+
+
+def test_the_first_voter_founds_a_cluster_only_when_all_others_are_empty(monkeypatch):
+    class Enough(Exception):
+        pass
+
+    for name, seconds in {"ASK": 0.02, "LISTEN": 0.2, "QUIET": 0, "REMIND": 0}.items():
+        monkeypatch.setattr(first_contact, f"{name}_SECONDS", seconds)
+    voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in enumerate(loopback_ports(3), 1))
+    config = read_service(variables(f"KAFKA_CONTROLLER_QUORUM_VOTERS={voters}")).config
+    said = []
+
+    def say(sentence):
+        if said is None:
+            raise Enough
+        said.append(sentence)
+
+    with ThreadPoolExecutor() as pool:
+        try:
+            first, second = (pool.submit(first_contact.await_cluster, config, node, say) for node in config.nodes[:2])
+            eventually(lambda: any("for node 3 to start" in sentence for sentence in said))
+            assert not first.done()
+            pool.submit(first_contact.await_cluster, config, config.node(3), say)
+            assert first.result(60) is None
+            assert not second.done()
+        finally:
+            said = None
+
+
+@pytest.mark.long
+def test_the_pods_of_the_stateful_set_form_a_cluster_and_an_empty_one_gets_a_new_vote(tmp_path):
+    """Each name and port of the example becomes a free port on loopback."""
+    ports = iter(loopback_ports(9))
+    native, kafka, metrics = ([f"127.0.0.1:{next(ports)}" for _ in range(3)] for _ in range(3))
+    with home(tmp_path) as place, ExitStack() as stack:
+
+        def start(pod, volume):
+            text = STATEFUL_SET.replace("$(KAFKA_NODE_ID)", str(pod)).replace('"9644"', f'"{metrics[pod]}"')
+            text = re.sub(r"kafka-(\d)\.kafka:9093", lambda found: native[int(found[1])], text)
+            text = re.sub(r"//[\w.-]*:9092", f"//{kafka[pod]}", text)
+            env = place.env | dict(re.findall(r'name: (\w+)\n +value: "(.*)"', text)) | {"KAFKA_NODE_ID": str(pod)}
+            words = re.findall(r'"(.*?)"', re.search(r"args: (.*)", text)[1].replace("/var", f"{tmp_path}/{volume}"))
+            command = [sys.executable, "-m", "barnabas", *words]
+            process = stack.enter_context(subprocess.Popen(command, env=env, stdout=subprocess.PIPE, text=True))
+            stack.callback(process.kill)
+            return process
+
+        def await_vote(pod, process):
+            assert any(f"node {pod} votes" in line for line in process.stdout)
+            for path in re.findall(r"path: (/health/\w+)", STATEFUL_SET):
+                eventually(lambda path=path: is_ok(f"http://{metrics[pod]}{path}"))
+
+        pods = [start(pod, pod) for pod in range(3)]
+        for pod, process in enumerate(pods):
+            await_vote(pod, process)
+        with Admin(native) as admin:
+            before = {voter.directory_id for voter in admin.describe_quorum().voters}
+            admin.create_topic("orders")
+            with Producer(native) as producer:
+                producer.send("orders", b"kept").result(60)
+            pods[0].kill()
+            pods[0].wait()
+            await_vote(0, start(0, "empty"))
+            voters = admin.describe_quorum().voters
+            assert {voter.id: voter.directory_id in before for voter in voters} == {0: False, 1: True, 2: True}
+            eventually(lambda: [log.end for log in admin.describe_logs(0)] == [1])
+
+
+def is_ok(url):
+    try:
+        with urlopen(url, timeout=10):
+            return True
+    except OSError:
+        return False
