@@ -124,8 +124,7 @@ def without_controller(formatted: FormattedCluster, node: NodeConfig) -> None:
 
 
 def _write_node(formatted: FormattedCluster, changed: NodeConfig) -> None:
-    nodes = tuple(changed if node.id == changed.id else node for node in formatted.config.nodes)
-    write_formatted(replace(formatted, config=replace(formatted.config, nodes=nodes)))
+    write_formatted(replace(formatted, config=formatted.config.with_node(changed)))
 
 
 def stopped(directory: Path, node_id: int, cluster_id: str) -> bool:
