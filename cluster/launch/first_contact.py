@@ -7,26 +7,20 @@ voter that is cut off waits, and never starts a second cluster.
 """
 
 import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from pathlib import Path
-
-import zmq
 
 from ...client import Admin
 from ...client.access import Access
 from ...client.errors import BarnabasError
 from ...transport.clock import monotonic
-from ...transport.endpoints import host_name_in
 from ...transport.errors import TransportError
-from ...transport.zmq_sockets.curve import CurveKeys, as_client
-from ...transport.zmq_sockets.host_names import look_up
-from ...transport.zmq_sockets.options import SharedContext, bind, new_context, new_socket
+from ...transport.zmq_sockets import roll_call
 from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.layout import ClusterRefused, nodes_in_words
 from ..directory.own_secrets import cluster_keys
 
-EMPTY = b"empty "  # and the id of the node; no running controller has this topic
 ASK_SECONDS = 0.5
 LISTEN_SECONDS = 2 * ASK_SECONDS + 0.2
 QUIET_SECONDS = 5.0  # before the first sentence about the wait
@@ -40,20 +34,26 @@ def await_cluster(config: ClusterConfig, own: NodeConfig, say: Callable[[str], N
     keys = cluster_keys(Path(config.cluster.data)) if config.cluster.secure else None
     access = Access(",".join(node.endpoint.plain for node in others), keys)
     remind_at = monotonic() + QUIET_SECONDS
-    with new_context() as context, Admin(access) as admin, new_socket(context, zmq.PUB, own.broadcast) as publisher:
+    with Admin(access) as admin, ExitStack() as port:
+        say_empty: Callable[[], object] | None = None  # None: no node asks this one
         if own.is_controller and own != first:
-            _open(publisher, own, keys)
+            try:
+                say_empty = port.enter_context(roll_call.answering(own.broadcast, _empty(own), keys))
+            except TransportError as error:
+                raise ClusterRefused(f"node {own.id} {error}.") from None
         while True:
             asked_at = monotonic()
             with suppress(BarnabasError):
                 return admin.describe_cluster(timeout=ASK_SECONDS).cluster_id
             if own == first:
-                silent = {node.id for node in others} - _empty_nodes(context, others, keys)
+                unsaid = roll_call.silent({node.broadcast: _empty(node) for node in others}, keys, LISTEN_SECONDS)
+                silent = [node.id for node in others if _empty(node) in unsaid]
                 if not silent:
                     return None
                 awaited = f"for {nodes_in_words(silent)} to start with an empty volume too"
             else:
-                publisher.send(b"%s%d" % (EMPTY, own.id))
+                if say_empty is not None:
+                    say_empty()
                 time.sleep(max(0, asked_at + ASK_SECONDS - monotonic()))  # a refusal comes at once
                 awaited = f"for node {first.id} to found it when all voters have started"
             if monotonic() > remind_at:
@@ -62,31 +62,6 @@ def await_cluster(config: ClusterConfig, own: NodeConfig, say: Callable[[str], N
                 remind_at = monotonic() + REMIND_SECONDS
 
 
-def _open(publisher: zmq.Socket[bytes], own: NodeConfig, keys: CurveKeys | None) -> None:
-    if keys is not None:  # the subscriber needs the proof; the message is no secret
-        publisher.setsockopt(zmq.CURVE_SERVER, 1)
-        publisher.setsockopt(zmq.CURVE_SECRETKEY, keys.secret.encode())
-    try:
-        bind(publisher, own.broadcast, insecure=True)
-    except TransportError as error:
-        raise ClusterRefused(f"node {own.id} {error}.") from None
-
-
-def _empty_nodes(context: SharedContext, nodes: Sequence[NodeConfig], keys: CurveKeys | None) -> set[int]:
-    """Return the nodes that say now that they are empty. The socket is new, so no message is an old one."""
-    messages = {b"%s%d" % (EMPTY, node.id): node.id for node in nodes}
-    heard: set[int] = set()
-    with new_socket(context, zmq.SUB, "") as subscriber:
-        subscriber.setsockopt(zmq.SUBSCRIBE, EMPTY)
-        if keys is not None:
-            as_client(subscriber, keys)
-        for node in nodes:
-            name, at = host_name_in(node.broadcast), node.broadcast_endpoint
-            for host in [at.host] if name is None else look_up(name)[:1]:
-                subscriber.setsockopt(zmq.IPV6, ":" in host)
-                subscriber.connect(f"tcp://{host}:{at.port}")
-        deadline = monotonic() + LISTEN_SECONDS
-        while len(heard) < len(nodes) and (left := deadline - monotonic()) > 0 and subscriber.poll(int(1000 * left)):
-            if (message := subscriber.recv()) in messages:
-                heard.add(messages[message])
-    return heard
+def _empty(node: NodeConfig) -> bytes:
+    """Return what a waiting node says. No running controller has this topic."""
+    return b"empty %d" % node.id
