@@ -10,11 +10,11 @@ from barnabas.simulation.run import Options, replay, simulate
 FIRST_SEEDS = {
     "voters-from-commit": 1,
     "two-voter-changes": 1,
-    "voter-change-before-epoch": 1,
-    "progress-by-id": 3,
+    "voter-change-before-epoch": 17,
+    "progress-by-id": 1,
     "no-vote-for-strangers": 6,
-    "voters-survive-truncation": 10,
-    "snapshot-without-voters": 12,
+    "voters-survive-truncation": 5,
+    "snapshot-without-voters": 1,
     "level-while-down": 1,
 }
 """Where the search begins: a seed that found the bug when this was written."""
