@@ -46,7 +46,6 @@ class Restart(msgspec.Struct, frozen=True):
     same_boot: bool  # the machine has not rebooted, so its page cache has survived
     clean: bool  # the broker stopped cleanly in its last broker epoch
     recovered: dict[Partition, RecoveredReplica]
-    after_recovery: bool = False  # the first start since a recovery of the quorum, which put all replicas in the ELR
 
     def proves(self, partition: Partition, durability: str) -> bool:
         """Whether the replica still has all records that were committed while it was in the ISR or ELR.
@@ -59,14 +58,18 @@ class Restart(msgspec.Struct, frozen=True):
         on_disk = durability == "fsync" and (found is None or found.durable)
         return on_disk or self.clean or self.same_boot
 
-    def claim(self, broker: int, partition: Partition) -> Claim | None:
+    def has_log(self, partition: Partition) -> bool:
+        """Whether the disk has an intact log of this partition, however long."""
+        return partition in self.recovered and not self.recovered[partition].damaged
+
+    def claim(self, broker: int, state: PartitionState) -> Claim | None:
         """Return the end of the replica's log if only the disk proves its contents; None if there is a better proof.
 
         A missing log is no proof: its directory may have been removed, or its topic id may have rotted.
         """
-        found = self.recovered.get(partition)
+        found = self.recovered.get(state.partition)
         uncut = found is not None and not found.cut
-        if (self.clean or self.same_boot) and uncut and not self.after_recovery:
+        if (self.clean or self.same_boot) and uncut and not state.recovered:
             return None
         return Claim(broker, -1, 0) if found is None else Claim(broker, found.epoch, found.end)
 
@@ -175,11 +178,12 @@ def registration_changes(image: MetadataImage, broker: int, restart: Restart) ->
     for before in hosted(image, {broker}):
         min_insync = image.min_insync(before)
         proved = restart.proves(before.partition, image.configs(before.partition.topic).durability)
+        proved |= before.recovered and restart.has_log(before.partition)  # it may be the longest one
         after = before
         if broker in before.isr or not proved:
             after = leave(before, broker, min_insync, proved=proved)
         after = replace(after, offline=_without(after.offline, broker))  # a new process opens all of its logs again
-        claim = restart.claim(broker, before.partition)
+        claim = restart.claim(broker, before)
         if claim is not None:
             after = replace(after, claims=(*after.claims, claim))
         change = settle(before, after, _others(image, before, {broker}), min_insync)

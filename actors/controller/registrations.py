@@ -120,7 +120,6 @@ class Registrations:
             clean=known is not None and message.clean_epoch == known.epoch,
             recovered={Partition(*replica.partition): replica for replica in message.recovered}
             | self._logs_without_topic_id(message),
-            after_recovery=known is not None and known.epoch < self._image.recovered_at,
         )
         record = BrokerRegistered(
             message.broker,

@@ -16,6 +16,9 @@ If all records of a log have been deleted, its epoch checkpoint still has the ep
 started a new log and has received nothing yet does not know this epoch. Then only the end of its log counts: records
 are deleted only after their commit, so a log that ends before the start of such a log lacks committed records.
 
+After a recovery from a minority of the voters, nobody knows which replicas were in sync last. All of them are then in
+the ELR, although any one may be the only complete one. So all must make a claim, and the longest log wins.
+
 The disadvantage: if too many ELR members never return, the partition has no leader until an administrator acts. It
 could not accept writes in this case anyway.
 """
@@ -32,7 +35,7 @@ def choose_eligible(state: PartitionState, eligible: Callable[[int], bool], min_
     claims = {claim.broker: claim for claim in state.claims}
     members = [replica for replica in state.replicas if replica in state.elr]
     for member in members:
-        if member not in claims and eligible(member):
+        if member not in claims and eligible(member) and not state.recovered:
             return member
     able = [claims[member] for member in members if member in claims and eligible(member)]
     if not able:
@@ -47,6 +50,8 @@ def choose_eligible(state: PartitionState, eligible: Callable[[int], bool], min_
 
 def _needed(state: PartitionState, min_insync: int) -> int:
     """Return how many claims are necessary so that at least one of them is right."""
+    if state.recovered:
+        return len(state.elr)
     return max(1, min(min_insync - len(state.last_known_elr), len(state.elr)))
 
 

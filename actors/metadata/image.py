@@ -342,6 +342,7 @@ class MetadataImage:
             adding=tuple(record.adding),
             claims=kept((*before.claims, *record.claims), record.elr),
             offline=tuple(record.offline),
+            recovered=before.recovered and record.leader == -1,
         )
         after = replace(after, pristine=self._pristine(after))
         self._check_partition(after)

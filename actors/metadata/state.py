@@ -71,6 +71,7 @@ class PartitionState(msgspec.Struct, frozen=True, array_like=True):
     - `pristine`: the partition has never had min.insync.replicas members in sync, so nothing has ever been committed.
     - `offline`: replicas whose brokers are running, but cannot use their files. They are not in the ISR and may not
       lead.
+    - `recovered`: the partition has had no leader since a recovery from a minority of the voters (`elr_election`).
 
     During a reassignment (KIP-455), `replicas` has the old replicas, followed by those that are being added. `target`
     has the new replicas in their order, and `adding` those of them that are not among the old ones. Otherwise both are
@@ -90,6 +91,7 @@ class PartitionState(msgspec.Struct, frozen=True, array_like=True):
     claims: tuple[Claim, ...] = ()
     pristine: bool = False
     offline: tuple[int, ...] = ()
+    recovered: bool = False
 
     @property
     def moving(self) -> bool:

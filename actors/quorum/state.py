@@ -13,6 +13,7 @@ from ...storage.disk.interface import Disk, DiskReader, Generation, StorageError
 
 PATH = "metadata/quorum-state"
 LEVEL = 1
+RECOVERY_EPOCHS = 1 << 20  # a recovery from a minority of the voters skips so many; epochs have 31 bits
 MUST_NOT_VOTE = (
     ", and without it this controller might vote twice: never restore its files, but move its data directory away and "
     "run `barnabas controller replace`"

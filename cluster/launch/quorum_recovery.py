@@ -5,7 +5,7 @@
 
 Each survivor gets a metadata snapshot from the longest log. The lost voters may have committed more, and clients and
 logs remember it. So all counters jump far ahead, and the in-sync replicas count for nothing: each partition begins
-without a leader, and its replicas compare their logs as after a power failure (`elr_election`). Brokers set the logs of
+without a leader, and all its replicas compare their logs (`elr_election`). Brokers set the logs of
 unknown partitions aside, and do not delete them.
 """
 
@@ -23,9 +23,10 @@ from ...actors.metadata.snapshot import write_snapshot
 from ...actors.quorum import recovery_point
 from ...actors.quorum import state as quorum_state
 from ...actors.quorum.log import DIRECTORY
+from ...actors.quorum.state import RECOVERY_EPOCHS
 from ...actors.quorum.voters import Voter, is_majority
 from ...storage.disk.files import FileReader
-from ...storage.disk.interface import StorageError, flush_now
+from ...storage.disk.interface import Flushable, StorageError, flush_now
 from ...storage.disk.real import RealDisk
 from ...storage.identity import FORMAT_OF_LEVEL, DirectoryIdentity, write_identity
 from ...storage.log.recovery import topic_id_in
@@ -37,7 +38,6 @@ from ..directory.process_registry import living, supervisor_of
 from .restart_policy import listens
 
 OFFSET_JUMP = 1 << 32  # beyond the end of each lost log; a broker's epoch is an offset too
-EPOCH_JUMP = 1 << 20  # epochs have 31 bits
 
 
 class Survivor(NamedTuple):
@@ -131,36 +131,42 @@ def _unknown_logs(directory: Path, broker: int, image: MetadataImage) -> list[Pa
 
 def recover(formatted: FormattedCluster, plan: RecoveryPlan) -> None:
     """Write the new metadata to each survivor. The empty directories of the plan then count as those of new nodes."""
-    image = _recovered(plan)
-    data = image.to_snapshot()
+    voters = {
+        each.node.id: Voter(each.node.address, each.identity.directory_id, each.node.broadcast)
+        for each in plan.survivors
+    }
+    image = recovered_image(plan.image, voters)
     directories = {node: known for node, known in formatted.directories.items() if node not in plan.emptied}
-    directories |= {each.node.id: each.identity.directory_id for each in plan.survivors}
+    directories |= {node: voter.directory_id for node, voter in voters.items()}
     for survivor in plan.survivors:
         with closing(RealDisk(formatted.config.data_of(survivor.node))) as disk:
             disk.lock()
             write_identity(disk, replace(survivor.identity, level=FORMAT_OF_LEVEL[image.level]))
-            quorum_state.write(disk, quorum_state.QuorumState(image.controller_epoch))
-            if disk.size(recovery_point.PATH) is not None:
-                disk.delete(recovery_point.PATH)
-            flush_now(disk)
-            write_snapshot(disk, data, image.end, image.controller_epoch, needed=0)
-            flush_now(disk)
-            if disk.list(DIRECTORY):  # it may be damaged
-                disk.rename(DIRECTORY, f"{DIRECTORY}.before-{image.end}")
-            flush_now(disk)
+            replace_metadata(disk, image)
     write_formatted(replace(formatted, directories=directories, once_changed=True))
 
 
-def _recovered(plan: RecoveryPlan) -> MetadataImage:
-    image = MetadataImage.from_snapshot(plan.image.to_snapshot())
+def replace_metadata(disk: Flushable, image: MetadataImage) -> None:
+    """Let a stopped controller begin with this image, an empty log, and no vote."""
+    quorum_state.write(disk, quorum_state.QuorumState(image.controller_epoch))
+    if disk.size(recovery_point.PATH) is not None:
+        disk.delete(recovery_point.PATH)
+    flush_now(disk)
+    write_snapshot(disk, image.to_snapshot(), image.end, image.controller_epoch, needed=0)
+    flush_now(disk)
+    if disk.list(DIRECTORY):  # it may be damaged
+        disk.rename(DIRECTORY, f"{DIRECTORY}.before-{image.end}")
+    flush_now(disk)
+
+
+def recovered_image(surviving: MetadataImage, voters: dict[int, Voter]) -> MetadataImage:
+    """Return the metadata with which these voters go on."""
+    image = MetadataImage.from_snapshot(surviving.to_snapshot())
     image.level = max(image.level, AddVoter.since_level)
-    image.voter_set = {
-        each.node.id: Voter(each.node.address, each.identity.directory_id, each.node.broadcast)
-        for each in plan.survivors
-    }
+    image.voter_set = voters
     image.voters = tuple(sorted(image.voter_set))
     image.recovered_at = image.end = image.end + OFFSET_JUMP
-    image.controller, image.controller_epoch = -1, image.controller_epoch + EPOCH_JUMP
+    image.controller, image.controller_epoch = -1, image.controller_epoch + RECOVERY_EPOCHS
     image.next_producer_id += PRODUCER_ID_JUMP
     image.brokers = {number: replace(state, fenced=True) for number, state in image.brokers.items()}
     for partition, state in image.partitions.items():
@@ -168,12 +174,13 @@ def _recovered(plan: RecoveryPlan) -> MetadataImage:
             state,
             leader=-1,
             isr=(),
-            elr=state.original,
+            elr=state.replicas,  # a reassignment may have ended since
             last_known_elr=(),
             claims=(),
             pristine=False,
-            leader_epoch=state.leader_epoch + EPOCH_JUMP,
-            partition_epoch=state.partition_epoch + EPOCH_JUMP,
+            recovered=True,
+            leader_epoch=state.leader_epoch + RECOVERY_EPOCHS,
+            partition_epoch=state.partition_epoch + RECOVERY_EPOCHS,
         )
     assert not image.violations(), image.violations()
     return image

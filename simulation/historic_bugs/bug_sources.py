@@ -334,7 +334,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
         ),
         Change(
             "actors.controller.partition_elections",
-            "if (self.clean or self.same_boot) and uncut:",
+            "if (self.clean or self.same_boot) and uncut and not state.recovered:",
             "if True:",
         ),
     ),

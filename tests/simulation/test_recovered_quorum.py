@@ -1,0 +1,75 @@
+"""One of three controllers goes on alone, with metadata that lacks the last changes. Brokers have their own hosts."""
+
+from __future__ import annotations
+
+from itertools import permutations
+
+import pytest
+
+from barnabas.actors.clients.commands import AlterCluster
+from barnabas.actors.controller.controller import Controller
+from barnabas.actors.quorum.voters import Voter
+from barnabas.cluster.launch.quorum_recovery import recovered_image, replace_metadata
+from barnabas.simulation.swarm import Shape
+from support.worlds.cluster_world import NODES, Cluster, lost
+
+LOST = ("k2", "k3")
+
+
+class Recovered(Cluster):
+    """k1 has missed the topic `late`, and that only b3 has the last records of `orders`."""
+
+    def __init__(self, *, durability: str = "fsync", still_running: str = "") -> None:
+        super().__init__(durability=durability, shape=Shape(combined=False), min_insync=1)
+        self.begin().produced(3)
+        surviving = self.controller("k1").image
+        self.world.crash("k1")
+        self.made = False
+        self.world.tell("admin", "admin", AlterCluster.create_topic("t", "late", 1, 3, {}))
+        self.until(lambda: self.made and all(self.disk(name).list("late-0") for name in NODES), 10_000)
+        for name in ("b1", "b2"):
+            self.world.crash(name)
+            self.produced(3, 10_000)
+        for name in sorted({"b3", *LOST} - {still_running}):
+            self.world.crash(name)
+        self.image = recovered_image(surviving, {1: Voter("k1", self.machines.directory_id("k1"), "k1")})
+        replace_metadata(self.disk("k1"), self.image)
+
+    def controller(self, name: str) -> Controller:
+        node = self.world.hosts[name].node
+        assert node is not None, f"{name} has ended"
+        controller = node.actors["controller"]
+        assert isinstance(controller, Controller)
+        return controller
+
+    def start(self, *names: str, apart_ms: int = 0) -> None:
+        for name in names:
+            self.world.start(name)
+            self.run(apart_ms)
+
+    def check_records(self) -> None:
+        self.until(self.whole, 20_000)
+        self.produced(3, 10_000)
+        assert lost(self) == []
+
+
+@pytest.mark.parametrize("order", [*permutations(NODES)][::2], ids="-".join)
+def test_the_longest_log_wins_in_whatever_order_the_brokers_return(order: tuple[str, ...]) -> None:
+    cluster = Recovered()
+    cluster.start("k1", *order, apart_ms=1_000)
+    cluster.check_records()
+
+
+def test_an_empty_disk_does_not_hasten_the_election() -> None:
+    cluster = Recovered()
+    cluster.disk("b1").wipe()
+    cluster.machines.reformat("b1")
+    cluster.start("k1", *NODES, apart_ms=1_000)
+    cluster.check_records()
+
+
+def test_a_log_that_proves_nothing_after_a_reboot_still_wins_if_it_is_the_longest() -> None:
+    cluster = Recovered(durability="os")
+    cluster.machines.reboot("b3")
+    cluster.start("k1", "b3", "b2", "b1", apart_ms=1_000)
+    cluster.check_records()
