@@ -93,6 +93,10 @@ class FlushedTimer(Timer, frozen=True):
     """Time to tell the next logs of the last flush."""
 
 
+class OutdatedBroker(StorageError):
+    """The broker's roles and open logs follow from metadata that no longer exists, so its process must end."""
+
+
 class BrokerConfig(msgspec.Struct, frozen=True):
     """The identity of this broker, the controllers' endpoints, and the broker's timeouts in milliseconds."""
 
@@ -503,6 +507,8 @@ class Broker(Actor):
         """Committed metadata has changed, or this broker was just registered: take over the new roles."""
         if not changed:
             return
+        if 0 <= self.broker_epoch < self.image.recovered_at:  # it would delete the logs that the metadata has lost
+            raise OutdatedBroker("the metadata was recovered from a minority while this broker ran: start it again")
         ctx.levels.store(self.image.level, ctx.disk)
         if self.controllers.follow(self.image.voter_set):
             cause = f"it has applied the metadata up to offset {self.image.end}"

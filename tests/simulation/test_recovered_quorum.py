@@ -73,3 +73,13 @@ def test_a_log_that_proves_nothing_after_a_reboot_still_wins_if_it_is_the_longes
     cluster.machines.reboot("b3")
     cluster.start("k1", "b3", "b2", "b1", apart_ms=1_000)
     cluster.check_records()
+
+
+def test_a_broker_that_was_not_stopped_ends_before_it_deletes_a_log() -> None:
+    cluster = Recovered(still_running="b3")
+    cluster.start("k1")
+    cluster.run(2_000)
+    assert cluster.disk("b3").list("late-0")
+    assert "start it again" in str(cluster.world.hosts["b3"].stopped)
+    cluster.start(*NODES)
+    cluster.check_records()
