@@ -26,6 +26,9 @@ The log says who votes (KIP-853, `voter_history`). A controller that is not amon
 *observer*: it fetches the log, and is never a candidate. At its election timeout it only asks the known controllers for
 the leader. But it votes if it is asked, and every controller accepts a candidate or a leader that it does not know:
 either of the two logs may lack the last change. Only the candidate decides whose votes count.
+
+A recovery from a minority skips many epochs. The lost voters may still return with their disks, and elect a leader. The
+others tell that leader their epoch, and a controller whose log is from before the gap is never a candidate.
 """
 
 from __future__ import annotations
@@ -260,7 +263,7 @@ class Raft:
             case Voted():
                 self._on_voted(message, ctx)
             case BeginEpoch():
-                self._on_begin_epoch(message, ctx)
+                self._on_begin_epoch(sender, message, ctx)
             case EndEpoch():
                 self._on_end_epoch(message, ctx)
             case PeerGone():
@@ -467,10 +470,15 @@ class Raft:
                 self._persist(self.epoch, vote.candidate, ctx, vote.directory_id)
             if granted:
                 self._reset_election(ctx)
-        reply = Voted(
-            vote.pre, self.epoch, granted, self.id, self.config.directory_id, self.leader, self.leader_endpoint
-        )
-        ctx.send(sender, reply, after=None if vote.pre and granted else self._persisted)
+        self._send_voted(sender, ctx, pre=vote.pre, granted=granted)
+
+    def _send_voted(self, to: Address, ctx: Context, *, pre: bool, granted: bool) -> None:
+        reply = Voted(pre, self.epoch, granted, self.id, self.config.directory_id, self.leader, self.leader_endpoint)
+        ctx.send(to, reply, after=None if pre and granted else self._persisted)
+
+    def _recovered_since(self, epoch: int) -> bool:
+        """Whether a recovery lies between this epoch and the present one. Failed elections never skip so many."""
+        return self.epoch - epoch > quorum_state.RECOVERY_EPOCHS // 2
 
     def _content(self, ctx: Context) -> bool:
         """Whether there is a working leader, so that this voter refuses pre-votes."""
@@ -501,6 +509,8 @@ class Raft:
 
     def _count_votes(self, ctx: Context) -> None:
         if not self.votes or not self.voters.is_majority(self._granted):
+            return
+        if self._recovered_since(self._records.last_epoch):
             return
         if self.role == "prospective":
             self._become_candidate(ctx)
@@ -644,8 +654,12 @@ class Raft:
         self._history.truncated(self.log_end)
         self._settle_voters("the leader's log lacks its last change of the voters", ctx)
 
-    def _on_begin_epoch(self, message: BeginEpoch, ctx: Context) -> None:
-        if message.cluster_id != self.config.cluster_id or message.epoch < self.epoch:
+    def _on_begin_epoch(self, sender: Address, message: BeginEpoch, ctx: Context) -> None:
+        if message.cluster_id != self.config.cluster_id:
+            return
+        if message.epoch < self.epoch:
+            if self._recovered_since(message.epoch):  # its own majority would never tell it
+                self._send_voted(sender, ctx, pre=True, granted=False)
             return
         if self._fetch_in_flight is not None and (message.epoch, message.leader) == (self.epoch, self.leader):
             # The leader has not heard from this voter, so the fetch is probably lost. After a pause of this process its

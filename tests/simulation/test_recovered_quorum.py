@@ -10,6 +10,7 @@ from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.controller.controller import Controller
 from barnabas.actors.quorum.voters import Voter
 from barnabas.cluster.launch.quorum_recovery import recovered_image, replace_metadata
+from barnabas.simulation.network import HostileNetwork, NetworkRates
 from barnabas.simulation.swarm import Shape
 from support.worlds.cluster_world import NODES, Cluster, lost
 
@@ -83,3 +84,25 @@ def test_a_broker_that_was_not_stopped_ends_before_it_deletes_a_log() -> None:
     assert "start it again" in str(cluster.world.hosts["b3"].stopped)
     cluster.start(*NODES)
     cluster.check_records()
+
+
+def test_lost_voters_that_return_and_elect_a_leader_become_observers() -> None:
+    cluster = Recovered()
+    cluster.world.network = network = HostileNetwork(NetworkRates(), cluster.world)
+    network.cut([link for name in LOST for link in permutations(("k1", name))], cluster.world.now + 5_000_000)
+    cluster.start("k1", *LOST)
+    cluster.until(lambda: any(cluster.controller(name).active for name in LOST))
+    cluster.until(lambda: all(cluster.controller(name).image.recovered_at >= 0 for name in LOST), 10_000)
+    assert [cluster.controller(name).raft.votes for name in ("k1", *LOST)] == [True, False, False]
+    cluster.start(*NODES)
+    cluster.check_records()
+
+
+def test_lost_voters_that_have_heard_of_the_recovery_elect_no_leader() -> None:
+    """A leader in a higher epoch would demand that the survivor truncates committed records."""
+    cluster = Recovered()
+    cluster.start("k1", *LOST)
+    cluster.until(lambda: any(cluster.controller(name).raft.epoch >= cluster.image.controller_epoch for name in LOST))
+    cluster.world.crash("k1")
+    cluster.run(10_000)
+    assert not any(cluster.controller(name).raft.leading for name in LOST)
