@@ -119,7 +119,7 @@ def settle(
     if leader != -1 and leader not in isr:
         isr, elr = _ordered(after, (*isr, leader)), _without(elr, leader)
         last_known = _without(last_known, leader)
-    if len(isr) >= min_insync:
+    if len(isr) >= min_insync or (after.recovered and leader != -1):  # the losers of that election may lack records
         elr, last_known = (), ()
     claims = kept(after.claims, elr)
     pristine = after.pristine and len(isr) < min_insync

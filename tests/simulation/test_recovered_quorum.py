@@ -18,20 +18,20 @@ LOST = ("k2", "k3")
 
 
 class Recovered(Cluster):
-    """k1 has missed the topic `late`, and that only b3 has the last records of `orders`."""
+    """k1 has missed the topic `late`, and that only the last `min_insync` brokers have all records of `orders`."""
 
-    def __init__(self, *, durability: str = "fsync", still_running: str = "") -> None:
-        super().__init__(durability=durability, shape=Shape(combined=False), min_insync=1)
+    def __init__(self, *, durability: str = "fsync", min_insync: int = 1, still_running: str = "") -> None:
+        super().__init__(durability=durability, shape=Shape(combined=False), min_insync=min_insync)
         self.begin().produced(3)
         surviving = self.controller("k1").image
         self.world.crash("k1")
         self.made = False
         self.world.tell("admin", "admin", AlterCluster.create_topic("t", "late", 1, 3, {}))
         self.until(lambda: self.made and all(self.disk(name).list("late-0") for name in NODES), 10_000)
-        for name in ("b1", "b2"):
+        for name in NODES[:-min_insync]:
             self.world.crash(name)
             self.produced(3, 10_000)
-        for name in sorted({"b3", *LOST} - {still_running}):
+        for name in sorted({*NODES[-min_insync:], *LOST} - {still_running}):
             self.world.crash(name)
         self.image = recovered_image(surviving, {1: Voter("k1", self.machines.directory_id("k1"), "k1")})
         replace_metadata(self.disk("k1"), self.image)
@@ -61,11 +61,18 @@ def test_the_longest_log_wins_in_whatever_order_the_brokers_return(order: tuple[
     cluster.check_records()
 
 
-def test_an_empty_disk_does_not_hasten_the_election() -> None:
-    cluster = Recovered()
-    cluster.disk("b1").wipe()
-    cluster.machines.reformat("b1")
-    cluster.start("k1", *NODES, apart_ms=1_000)
+@pytest.mark.parametrize("winner_dies", [False, True])
+def test_an_empty_disk_does_not_let_a_short_log_lead(winner_dies: bool) -> None:
+    cluster = Recovered(min_insync=2)
+    cluster.disk("b2").wipe()
+    cluster.machines.reformat("b2")
+    cluster.start("k1", "b1", "b2", apart_ms=1_000)
+    cluster.start("b3")
+    if winner_dies:
+        cluster.until(lambda: any(state.leader == 3 for state in cluster.controller("k1").image.partitions.values()))
+        cluster.world.crash("b3")
+        cluster.run(2_000)
+        cluster.start("b3")
     cluster.check_records()
 
 
