@@ -256,6 +256,7 @@ def run_recover(arguments: argparse.Namespace) -> int:
         )
     elif arguments.unsafe:
         print("recovered: start the nodes, then let the other controllers vote with `barnabas controller add`")
+        print("a partition gets a leader when all its brokers run again, with their logs or with empty disks")
     else:
         print("nothing was changed: to go on, add --unsafe on the machine with the highest epoch, then offset")
     return 0 if arguments.unsafe else 1

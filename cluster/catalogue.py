@@ -79,6 +79,7 @@ SAMPLES: dict[str, object] = {
 
 TELLING: dict[str, dict[str, object]] = {
     "DirectoryNotRemoved": {"directory": "orders-0.42f2b3a4e7595544-delete"},
+    "StrayLogSetAside": {"directory": "orders-0.42f2b3a4e7595544-stray"},
     "CoordinatorFailed": {"partition": "__consumer_offsets-3"},
     "CoordinatorLeft": {"partition": "__consumer_offsets-3"},
     "CoordinatorLoaded": {"partition": "__consumer_offsets-3", "offsets": 18},
