@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from ...storage.records.batch import InvalidBatch
 from ..errors import ErrorCode
-from ..kernel import Context, Payload, Timer
+from ..kernel import Context, Millis, Payload, Timer
 from ..messages.envelope import Partition
 from ..messages.metadata import SILENCE_MS, FetchMetadata, MetadataRange, MetadataSnapshot, MetadataUpdate
 from .broker_configs import ALL_BROKERS
@@ -78,6 +78,7 @@ class MetadataFollower:
         ] = {}  # messages that came too early, by the offset that they continue
         self._request: FetchMetadata | None = None  # the unanswered request
         self._request_endpoint = ""  # the node to which it was sent
+        self._sent_at = Millis(0)  # when it was last sent
         self._request_scheduled = False  # a request will be sent within 50 ms
         self._next_id = 0
         self._pieces = SnapshotPieces()  # of a snapshot that is not complete yet
@@ -129,6 +130,10 @@ class MetadataFollower:
             self._apply_update(update)
         if self.known_end > self.image.end:
             self.refresh(ctx)
+            overdue = ctx.now - self._sent_at > RETRY_MS + JITTER_MS
+            if self._request is not None and overdue and self.active in self.controllers:
+                # After pauses of this process the timer would wait for seconds. The id stays: the answer may be slow.
+                self._send(self._request, self.active, ctx)
         return self.image.end > before
 
     def on_range(self, answer: MetadataRange, ctx: Context) -> bool:
@@ -201,9 +206,12 @@ class MetadataFollower:
         self._request = FetchMetadata(self._next_id, self.cluster_id, self.image.end, pieces.end, pieces.position)
         controllers = self.controllers
         to = self.active if self.active in controllers else controllers.next_in_turn(FetchMetadata, start=1)
-        self._request_endpoint = controllers.endpoints[to]
-        controllers.send(to, self._request, ctx)
+        self._send(self._request, to, ctx)
         ctx.set_timer(MetadataFetchLost(), RETRY_MS + ctx.lateness.slack_ms // 2 + ctx.random.randint(0, JITTER_MS))
+
+    def _send(self, request: FetchMetadata, to: int, ctx: Context) -> None:
+        self._request_endpoint, self._sent_at = self.controllers.endpoints[to], ctx.now
+        self.controllers.send(to, request, ctx)
 
     def _finish_request(self, ctx: Context) -> None:
         """The outstanding request was answered: cancel its timeout."""

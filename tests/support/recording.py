@@ -37,6 +37,7 @@ class Recording(Context):
         self.events: list[Event] = []
         self.jobs: list[Job] = []
         self.stopped: str | None = None
+        self._lateness = Lateness()
         self._levels = Levels(me.rpartition("/")[0])
 
     @property
@@ -53,7 +54,7 @@ class Recording(Context):
 
     @property
     def lateness(self) -> Lateness:
-        return Lateness()
+        return self._lateness
 
     @property
     def levels(self) -> Levels:

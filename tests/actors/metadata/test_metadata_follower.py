@@ -162,6 +162,21 @@ def test_the_last_frame_being_lost_is_noticed_at_the_next_heartbeat() -> None:
     assert owner.follower.caught_up
 
 
+def test_a_broker_whose_timers_are_late_repeats_a_lost_request_at_the_next_heartbeat() -> None:
+    log = Log()
+    owner = following(log)
+    owner.ctx.lateness.slack_ms = 6_000
+    log.more()
+    owner.hear(log.heartbeat())
+    owner.ctx.sleep(50, owner)
+    [lost] = owner.asked()
+    owner.hear(log.heartbeat())
+    owner.ctx.sleep(500, owner)
+    assert owner.asked() == []
+    owner.hear(log.heartbeat())
+    assert owner.asked() == [lost], "with the same id, so that a slow answer still counts"
+
+
 def test_silence_is_a_gap() -> None:
     log = Log()
     owner = following(log)
