@@ -18,7 +18,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from functools import partial
-from itertools import count
+from itertools import count, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -132,7 +132,9 @@ class Clients:
 
     def _delivered(self, error: KafkaError | None, message: Message) -> None:
         if error is None:
-            self.acknowledged[message.partition() or 0].append((message.offset(), message.value()))
+            earlier = self.acknowledged[message.partition() or 0]
+            # librdkafka has no offset for a batch that timed out, and that the success of the next one has proved.
+            earlier.append((len(earlier) if message.offset() is None else message.offset(), message.value()))
         else:
             self._failures.append(error)
 
@@ -199,8 +201,9 @@ class Clients:
                     ends += error.name() == "_PARTITION_EOF"
         for index in range(PARTITIONS):
             sent = list(enumerate(b"%100d" % number for number in range(index, self._sent, PARTITIONS)))
-            if not read[index] == self.acknowledged[index] == sent:
-                raise Failed(f"Partition {index} has {len(read[index])} records, not the {len(sent)} sent ones.")
+            for what, found in (("read", read[index]), ("acknowledged", self.acknowledged[index])):
+                if wrong := [pair for pair in zip_longest(sent, found) if pair[0] != pair[1]]:
+                    raise Failed(f"In partition {index}, {len(wrong)} records differ. Sent and {what}: {wrong[0]}")
         return self._sent
 
 
