@@ -1,10 +1,10 @@
 """Checks the changes of the voters (KIP-853), as a part of the checker of the quorum.
 
-V1  Two neighbouring sets of voters differ by exactly one voter.
-V2  A leader appends a set only when the set before it and a record of its own epoch are committed.
-V3  An observer never counts: a leader is a voter, and has the votes of a majority of the set in its log. R7 demands the
+Q1  Two neighbouring sets of voters differ by exactly one voter.
+Q2  A leader appends a set only when the set before it and a record of its own epoch are committed.
+Q3  An observer never counts: a leader is a voter, and has the votes of a majority of the set in its log. R7 demands the
     same of a commit.
-V4  A controller counts the last set in its log, committed or not, also after a truncation, a snapshot or a restart.
+Q4  A controller counts the last set in its log, committed or not, also after a truncation, a snapshot or a restart.
 
 The checker reads the sets from the logs. It does not believe what a controller says about them.
 """
@@ -76,34 +76,34 @@ class VoterSets:
 
     def _check_change(self, name: str, raft: RaftView, mirror: LogMirror, line: Line, members: Members) -> None:
         quorum, before, last = self._quorum, self.in_force(mirror, line.base), self._last(mirror, line.base)
-        quorum.premise("V1")
+        quorum.premise("Q1")
         if len(before ^ members) != 1:
-            quorum.violated("V1", f"{name} has the voters {sorted(members)} after {sorted(before)}")
+            quorum.violated("Q1", f"{name} has the voters {sorted(members)} after {sorted(before)}")
         if not raft.leading:
             return  # the leader has died while it appended the batch
-        quorum.premise("V2")
+        quorum.premise("Q2")
         if raft.hw <= raft.epoch_start:
-            quorum.violated("V2", f"{name} changes the voters before a record of its epoch {raft.epoch} is committed")
+            quorum.violated("Q2", f"{name} changes the voters before a record of its epoch {raft.epoch} is committed")
         if last is not None and last.end > raft.hw:
             quorum.violated(
-                "V2", f"{name} changes the voters at {line.base}, the change at {last.end} is not committed"
+                "Q2", f"{name} changes the voters at {line.base}, the change at {last.end} is not committed"
             )
 
     def check_election(self, name: str, raft: RaftView, mirror: LogMirror, votes: Iterable[tuple[int, str]]) -> None:
         """A controller has begun to lead, with the votes of these other controllers."""
         members, me = self.in_force(mirror, mirror.end), (raft.id, raft.config.directory_id)
         counted = members & {me, *votes}
-        self._quorum.premise("V3")
+        self._quorum.premise("Q3")
         if me not in members or len(counted) * 2 <= len(members):
             what = f"{name} leads epoch {raft.epoch} with the votes of {sorted(counted)}"
-            self._quorum.violated("V3", f"{what}, its voters are {sorted(members)}")
+            self._quorum.violated("Q3", f"{what}, its voters are {sorted(members)}")
 
     def check_counted(self, name: str, raft: RaftView, mirror: LogMirror) -> None:
         """A controller's log has changed."""
         if not self.changing or raft.loading:
             return
-        self._quorum.premise("V4")
+        self._quorum.premise("Q4")
         last = self._last(mirror, mirror.end)
         counted, due = members_of(raft.voters), members_of(raft.config.voters) if last is None else last.members
         if counted != due:
-            self._quorum.violated("V4", f"{name} counts the voters {sorted(counted)}, its log says {sorted(due)}")
+            self._quorum.violated("Q4", f"{name} counts the voters {sorted(counted)}, its log says {sorted(due)}")

@@ -5,7 +5,7 @@ makes sense, but also two changes at once, and changes that must be refused. Con
 and later perhaps one of their old disks again. Faults are aimed at the moment of a change, which is short.
 
 After the last fault, the operator puts old disks back only if no majority is left without them. The operator then
-replaces every voter whose disk is gone, and this must succeed (V5).
+replaces every voter whose disk is gone, and this must succeed (Q5).
 """
 
 from __future__ import annotations
@@ -236,7 +236,7 @@ class VotersWorkload(Workload):
 
     def converged(self) -> str | None:
         step = self._next_repair()
-        return None if step is None else f"V5: the voters {sorted(self._sets.committed)} still need {step}"
+        return None if step is None else f"Q5: the voters {sorted(self._sets.committed)} still need {step}"
 
     # --- Callbacks of the admin client ---
 

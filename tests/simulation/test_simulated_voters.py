@@ -23,11 +23,11 @@ FIRST_SEEDS = {
 def test_voters_change_under_faults_and_the_schedule_replays() -> None:
     report = simulate(3, 8, hunting("voters"))
     assert report.violations == []
-    assert min(report.premises.get(name, 0) for name in ("V1", "V2", "V3", "V4")) > 0
+    assert min(report.premises.get(name, 0) for name in ("Q1", "Q2", "Q3", "Q4")) > 0
     assert report.schedule is not None
     again = replay(report.schedule)
     assert (again.violations, again.faults) == ([], report.faults)
-    assert again.premises["V1"] > 0
+    assert again.premises["Q1"] > 0
 
 
 def test_a_share_of_the_seeds_changes_voters() -> None:

@@ -117,14 +117,14 @@ def r8(calm: Calm) -> None:
     calm.look(calm.standby)
 
 
-def v1(calm: Calm) -> None:
+def q1(calm: Calm) -> None:
     raft: Any = raft_of(calm.active)
     calm.sim.quorum.sets.changing = True
     raft.log.append(encode_records([VotersChanged({raft.id: raft.voters[raft.id]})]), raft.epoch, 0)
     calm.look(calm.active)
 
 
-def v3(calm: Calm) -> None:
+def q3(calm: Calm) -> None:
     calm.sim.quorum.votes.clear()
     seen = calm.sim.quorum.seen[calm.active.name]
     seen.led, seen.key = -1, ()
@@ -403,8 +403,8 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
     "R6": [r6],
     "R7": [r7_back, r7_majority],
     "R8": [r8],
-    "V1": [v1],
-    "V3": [v3],
+    "Q1": [q1],
+    "Q3": [q3],
     "R10": [r10],
     "R11": [r11],
     "R13": [r13],
