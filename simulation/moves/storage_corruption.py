@@ -25,7 +25,7 @@ from typing import ClassVar
 from ...storage.disk.memory import MemoryDisk
 from ...storage.disk.memory_tree import DiskSnapshot
 from ...storage.log.recovery import COMPACTION
-from ...storage.records.batch import InvalidBatch, iter_headers
+from ...storage.records.batch import InvalidBatch, check_crc, iter_headers
 from ..fault import Draws, Fault, Micros, move, seconds
 from ..nemesis import Nemesis
 from .disks import below_recovery_point, files
@@ -250,9 +250,14 @@ def known_by(data: bytes) -> set[int]:
 
 
 def passes_for_a_batch(data: bytes, segment: bytes, position: int) -> bool:
-    """Return whether the data begins with a whole batch that has the offset of the segment's batch at this position."""
+    """Return whether the data puts another whole batch with the same offset over the segment's batch at this position.
+    The beginning of a batch is enough if both have the same end.
+    """
+    written = data + segment[position + len(data) :]
     try:
-        _, first = next(iter_headers(data))
+        _, first = next(iter_headers(written))
+        if first.size > len(data) and (written == segment[position:] or not check_crc(written, first)):
+            return False
         return any(at == position and own.base_offset == first.base_offset for at, own in iter_headers(segment))
     except (InvalidBatch, StopIteration):
         return False

@@ -71,5 +71,6 @@ def test_a_misdirected_write_is_left_out_only_if_no_broker_could_notice_it() -> 
     )
     assert passes_for_a_batch(foreign + b"more", own + second, 0)
     assert not passes_for_a_batch(foreign, own + second, len(own))
-    assert not passes_for_a_batch(foreign[:-1], own + second, 0)
+    assert passes_for_a_batch(foreign[:-1], own + second, 0), "both batches end with the same byte"
+    assert not passes_for_a_batch(foreign[:-2], own + second, 0)
     assert not passes_for_a_batch(b"", own + second, 0)
