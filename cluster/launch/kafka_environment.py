@@ -132,7 +132,8 @@ def read_service(
 
 def _refuse_back_door(config: ClusterConfig, listeners: Sequence[Listener], of_controllers: set[str]) -> None:
     """The native ports of a cluster that is not secure must allow no more than its other ports do."""
-    is_open = any(listener.protocol == "PLAINTEXT" for listener in listeners) and of_controllers <= {"PLAINTEXT"}
+    outward = [listener for listener in listeners if not listener.endpoint.is_loopback] or listeners
+    is_open = any(listener.protocol == "PLAINTEXT" for listener in outward) and of_controllers <= {"PLAINTEXT"}
     if not config.cluster.secure and (not is_open or config.broker.given.get(AUTHORIZER)):
         raise ConfigError(
             "the variables ask for TLS, logins or ACLs, but the ports between the nodes would be open to everybody: "

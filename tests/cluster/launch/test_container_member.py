@@ -61,6 +61,7 @@ def test_the_voters_become_the_nodes_and_another_id_is_only_a_broker():
         ("KAFKA_CONTROLLER_QUORUM_VOTERS=a:1,b:1", "expected ID@HOST:PORT"),
         ("KAFKA_LISTENERS=PLAINTEXT://:10093", "which the nodes need"),
         ("KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", "open to everybody"),
+        ("KAFKA_LISTENERS=SASL_PLAINTEXT://:9092,PLAINTEXT://localhost:9091", "open to everybody"),
         ("KAFKA_LISTENERS=A://:1,CONTROLLER://:2 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SSL", "to everybody"),
         ("KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "open to everybody"),
     ],
