@@ -73,11 +73,12 @@ def run_container(arguments: argparse.Namespace) -> int:
             formatted = prepare_broker(service, data_of(arguments), warn, registry.http)
             [node] = formatted.config.brokers
         else:
-            from ..cluster.launch.container_member import getting_the_vote, prepare_member
+            from ..cluster.launch.container_member import getting_the_vote, native_ports, prepare_member
 
             interrupt_on_ending_signals()  # it may wait long, and the first process of a container has no defaults
             formatted = prepare_member(service, data_of(arguments), warn)
             node = formatted.config.node(service.node_id)
+            tell(native_ports(node, secure=service.config.cluster.secure))
             if node.is_controller:
                 beside_the_node.enter_context(getting_the_vote(formatted, node, tell))
         tell(f"node {node.id} has its data in {formatted.config.data_of(node)}")

@@ -19,6 +19,7 @@ from ...client.errors import BarnabasError
 from ...storage.disk.reserved_space import release_for_start
 from ...storage.identity import IDENTITY, DirectoryIdentity
 from ...transport.clock import monotonic
+from ...transport.endpoints import host_name_in
 from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.formatting import check_directory, identity_in, make_identity, new_id, refuse_if_in_use
 from ..directory.layout import RUNTIME_FILE, ClusterRefused, FormattedCluster, write_formatted
@@ -100,6 +101,13 @@ def _check(config: ClusterConfig, node: NodeConfig, identity: DirectoryIdentity)
             f"node {node.id} has founded a cluster in {directory}, which only the first voter may: put it first in "
             "KAFKA_CONTROLLER_QUORUM_VOTERS of all nodes, or give it an empty volume."
         )
+
+
+def native_ports(node: NodeConfig, *, secure: bool) -> str:
+    """Say where this node listens for the others, and who may connect. No variable names all of that."""
+    ports = " and ".join(str(each.port) for each in (node.endpoint, node.broadcast_endpoint)[: 1 + node.is_controller])
+    place = "all interfaces" if host_name_in(node.address) else node.endpoint.host
+    return f"listener for nodes at {ports} of {place}, {'with keys' if secure else 'without a login'}"
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from barnabas.cluster.directory.formatting import make_identity
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.launch import first_contact
 from barnabas.cluster.launch.container_data import install_secrets
-from barnabas.cluster.launch.container_member import prepare_member
+from barnabas.cluster.launch.container_member import native_ports, prepare_member
 from barnabas.cluster.launch.kafka_environment import read_service
 from barnabas.cluster.launch.kafka_quorum import PORT_SHIFT
 from barnabas.cluster.launch.registry_environment import read_registry
@@ -48,6 +48,9 @@ def test_the_voters_become_the_nodes_and_another_id_is_only_a_broker():
     broker = read_service(variables("KAFKA_NODE_ID=4 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://d:9092"))
     assert (broker.node.address, broker.node.actors) == ("tcp://d:10092", ("broker",))
     assert [node.id for node in broker.config.controllers] == [1, 2, 3]
+    assert native_ports(voter.node, secure=False).endswith("at 9093 and 10093 of all interfaces, without a login")
+    numeric = read_service(variables("KAFKA_NODE_ID=4 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://127.0.0.1:9092"))
+    assert native_ports(numeric.node, secure=True).endswith("at 10092 of 127.0.0.1, with keys")
 
 
 @pytest.mark.parametrize(
