@@ -21,7 +21,7 @@ from barnabas.actors.messages.transactions import (
     WriteMarkers,
 )
 from barnabas.actors.transactions import records as stored
-from barnabas.simulation.invariants import transaction_coordinators
+from barnabas.simulation.invariants import transaction_coordinators, transactions
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Place, Session, Transaction
@@ -317,6 +317,18 @@ def test_two_coordinators_of_an_epoch_and_one_that_has_not_loaded_are_found(monk
     forge.coordinators._partitions[0] = SOMEWHERE
     with pytest.raises(Violation, match=r"T6 .* before it has loaded"):
         forge.leaves(TransactionAnswer(1, ErrorCode.NONE, "", ID, 0))
+
+
+def test_a_group_that_lacks_the_offsets_of_a_committed_transaction_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    forge, offsets = Forge(), {HERE: 1}
+    group = SimpleNamespace(committed=lambda name, place: offsets.get(place))
+    monkeypatch.setattr(transactions, "coordinator_of", lambda world, name: group)
+    forge.begin(THERE, inputs=True)
+    forge.mark(THERE)
+    forge.checker.at_rest(forge.run.world)
+    offsets.clear()
+    with pytest.raises(Violation, match=r"T1 .* the group has None"):
+        forge.checker.at_rest(forge.run.world)
 
 
 def test_a_run_does_not_end_with_a_stuck_producer_an_open_transaction_or_an_input_without_output() -> None:
