@@ -25,6 +25,7 @@ from ..directory.own_secrets import read_secret, write_secret
 from ..directory.process_registry import living
 from ..directory.secret_files import SecretFiles
 from ..directory.securing import check_switch, is_secure
+from ..directory.stored_voters import logged_voters
 from .kafka_environment import SECRETS, Service, read_service
 from .kafka_variables import Setting
 from .supervisor import prepare
@@ -140,6 +141,8 @@ def prepare_broker(
     if node.metrics is not None and config.level == 1:
         raise ClusterRefused(f"the cluster in {data} is pinned to level 1, which has no metrics.")
     config = replace(config, nodes=(node,))
+    if stored is None and identity is not None:
+        _refuse_member(config, identity)
     if stored is None and identity is None:
         name_cluster(config, service.cluster_id)
     if http is not None:
@@ -156,6 +159,16 @@ def prepare_broker(
         node = replace(node, kafka=NO_KAFKA_PORT, listeners=service.listeners)
     formatted = _prepared(config, node, service.listeners)
     return _ContainerCluster(**asdict(formatted), listeners=service.listeners)
+
+
+def _refuse_member(config: ClusterConfig, identity: DirectoryIdentity) -> None:
+    """A node of a larger cluster would wait for the other voters for ever."""
+    [node] = config.nodes
+    if set(logged_voters(config) or identity.voters) != {node.id}:
+        raise ClusterRefused(
+            f"{config.data_of(node)} belongs to a cluster of several nodes: list its voters in "
+            "KAFKA_CONTROLLER_QUORUM_VOTERS, or use a new volume."
+        )
 
 
 def _forget_registry(directory: Path) -> None:

@@ -4,12 +4,14 @@ import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from urllib.request import urlopen
 
 import pytest
 
 from barnabas import Admin, Producer
+from barnabas.actors.metadata.image import MetadataImage
+from barnabas.actors.quorum.voters import Voter
 from barnabas.cli.main import main
 from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
 from barnabas.cluster.config.shipped import CONFIGS
@@ -17,11 +19,13 @@ from barnabas.cluster.config.toml_files import ConfigError
 from barnabas.cluster.directory.formatting import make_identity
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.launch import first_contact
-from barnabas.cluster.launch.container_data import install_secrets
+from barnabas.cluster.launch.container_data import install_secrets, prepare_broker
 from barnabas.cluster.launch.container_member import native_ports, prepare_member
 from barnabas.cluster.launch.kafka_environment import read_service
 from barnabas.cluster.launch.kafka_quorum import PORT_SHIFT
+from barnabas.cluster.launch.quorum_recovery import replace_metadata
 from barnabas.cluster.launch.registry_environment import read_registry
+from barnabas.storage.disk.real import RealDisk
 from barnabas.storage.identity import DirectoryIdentity
 from support.real_clusters import eventually, home
 
@@ -93,6 +97,22 @@ def test_the_volume_of_another_quorum_or_node_is_refused(tmp_path, identity, sen
     make_identity(tmp_path / "node-2", identity)
     with pytest.raises(ClusterRefused, match=sentence):
         prepare_member(read_service(variables()), tmp_path, print)
+
+
+@pytest.mark.parametrize(
+    ("founders", "logged", "refused"), [((), (), True), ((2,), (1, 2), True), ((2,), (), False), ((), (2,), False)]
+)
+def test_a_single_broker_takes_only_the_volume_of_an_only_voter(tmp_path, founders, logged, refused):
+    make_identity(tmp_path / "node-2", DirectoryIdentity("cluster", 2, "directory", founders))
+    if logged:
+        image = MetadataImage()
+        image.end, image.controller_epoch, image.voters = 9, 1, logged
+        image.voter_set = {node: Voter("tcp://localhost:1", "directory") for node in logged}
+        with closing(RealDisk(tmp_path / "node-2")) as disk:
+            replace_metadata(disk, image)
+    service = read_service(variables("KAFKA_CONTROLLER_QUORUM_VOTERS= KAFKA_LISTENERS=PLAINTEXT://localhost:9092"))
+    with pytest.raises(ClusterRefused, match="several nodes") if refused else ExitStack():
+        prepare_broker(service, tmp_path, print)
 
 
 def test_a_secure_node_gets_its_certificate_and_never_starts_without_its_secrets(tmp_path):
