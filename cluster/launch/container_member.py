@@ -23,9 +23,9 @@ from ...transport.endpoints import host_name_in
 from ..config.settings import ClusterConfig, NodeConfig
 from ..directory.formatting import check_directory, identity_in, make_identity, new_id, refuse_if_in_use
 from ..directory.layout import RUNTIME_FILE, ClusterRefused, FormattedCluster, write_formatted
-from ..directory.own_secrets import own_access
 from ..directory.process_registry import forget
 from ..directory.securing import secure_directories
+from .admin_thread import admin_thread
 from .container_data import refuse_kafka_data
 from .first_contact import QUIET_SECONDS, await_cluster
 from .first_user import note_first_user
@@ -113,9 +113,8 @@ def native_ports(node: NodeConfig, *, secure: bool) -> str:
 @contextmanager
 def getting_the_vote(formatted: FormattedCluster, node: NodeConfig, say: Callable[[str], None]) -> Iterator[None]:
     """Make this controller a voter, in a thread that tries until it succeeds or the `with` statement ends."""
-    ended = threading.Event()
 
-    def keep_asking(admin: Admin) -> None:
+    def keep_asking(admin: Admin, ended: threading.Event) -> None:
         said, quiet_until = "", monotonic() + QUIET_SECONDS
         while not ended.wait(RETRY_SECONDS):
             try:
@@ -131,11 +130,5 @@ def getting_the_vote(formatted: FormattedCluster, node: NodeConfig, say: Callabl
                 say(f"the vote of node {node.id} is not confirmed yet: {obstacle}")
                 said = obstacle
 
-    with Admin(own_access(formatted)) as admin:
-        thread = threading.Thread(target=keep_asking, args=(admin,), name="vote", daemon=True)
-        thread.start()
-        try:
-            yield
-        finally:
-            ended.set()
-    thread.join()
+    with admin_thread(formatted, "vote", keep_asking):
+        yield

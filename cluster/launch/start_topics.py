@@ -7,6 +7,7 @@ import os
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import NamedTuple, NoReturn
 
 import msgspec
@@ -17,6 +18,7 @@ from ...transport.clock import monotonic
 from ..config.settings import FIRST_USER, Topic
 from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.own_secrets import own_access
+from .admin_thread import admin_thread
 from .first_user import create_first_user, lacks_first_user
 
 BROKERS_PATIENCE = 30.0  # seconds that a node on its own waits for the other brokers of its file
@@ -124,24 +126,16 @@ def creating_topics(
     if not users and not has_work(formatted):
         yield
         return
-    ended = threading.Event()
-    with Admin(own_access(formatted)) as admin:
-        arguments = (formatted, users, admin, ended, say)
-        thread = threading.Thread(target=_keep_trying, args=arguments, name="topics", daemon=True)
-        thread.start()
-        try:
-            yield
-        finally:
-            ended.set()
-    thread.join()
+    with admin_thread(formatted, "topics", partial(_keep_trying, formatted, users, say)):
+        yield
 
 
 def _keep_trying(
     formatted: FormattedCluster,
     users: Mapping[str, str],
+    say: Callable[[str], None],
     admin: Admin,
     ended: threading.Event,
-    say: Callable[[str], None],
 ) -> None:
     _await_brokers(admin, len(formatted.config.brokers) if formatted.config.topics else 1, ended)
     said = ""
