@@ -40,8 +40,8 @@ def test_what_waits_for_a_word_strikes_once_when_it_is_said() -> None:
 
     nemesis = run.nemesis
     for number in (1, 2, 3):
-        nemesis._later(0, When(BecameLeader, f"b{number}", 5_000_000, partial(kill, f"b{number}")))
-    nemesis._later(0, When(LogCompacted, "", 5_000_000, partial(kill, "b1")))  # no actor writes this event
+        nemesis.later(0, When(BecameLeader, f"b{number}", 5_000_000, partial(kill, f"b{number}")))
+    nemesis.later(0, When(LogCompacted, "", 5_000_000, partial(kill, "b1")))  # no actor writes this event
     run.run(6)
     assert sorted(drawn) == sorted({*drawn})  # each node only once, even if the leader changes after a death
     assert len(drawn) >= 2
@@ -52,7 +52,7 @@ def test_what_waits_for_a_word_strikes_once_when_it_is_said() -> None:
 
 def test_what_is_said_too_late_or_after_the_healing_brings_nothing() -> None:
     run = Simulation(1, Options(shape=APART, faults=False, workloads=(), settle=False))
-    run.nemesis._later(0, When(BecameLeader, "", 1_000, lambda: iter([(0, Crash("b1", 1))])))
+    run.nemesis.later(0, When(BecameLeader, "", 1_000, lambda: iter([(0, Crash("b1", 1))])))
     run.run(2)
     assert run.steps
     assert not any(isinstance(step.action, Crash) for step in run.steps)

@@ -93,7 +93,7 @@ SOME = consumed(BULK)
 
 def test_every_message_says_who_may_send_it() -> None:
     silent = [kind.__name__ for kind in all_messages() if "sent_by" not in vars(kind)]
-    admin = ["AdminQuery", "AdminRequest", "MetadataAnswer", "MetadataQuery", "QueryAnswer"]
+    admin = ["AdminQuery", "AdminRequest", "MetadataAnswer", "MetadataQuery", "QueryAnswer", "VoterChange"]
     assert silent == sorted([*admin, "GroupReply", "GroupRequest", "TransactionRequest"]), "only base classes need not"
 
 

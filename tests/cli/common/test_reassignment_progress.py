@@ -275,7 +275,7 @@ def test_a_broker_is_added_to_a_running_cluster_takes_its_share_and_another_goes
             gone = place.barnabas("broker", "decommission", 1)
             assert gone.out == "broker 1 has no replicas any more: remove it with `barnabas broker remove 1`\n", gone
             kept = place.barnabas("broker", "remove", 1)
-            assert (kept.code, kept.err.partition(",")[0]) == (1, "barnabas: node 1 also runs a controller")
+            assert kept.code == 1 and "node 1 also runs a controller: remove that first" in kept.err
             too_few = place.barnabas("broker", "decommission", 4)
             assert too_few.err.startswith(
                 "barnabas: broker 4 cannot be decommissioned: orders-0 has 3 replicas, and only broker 2"
