@@ -114,7 +114,9 @@ class QuorumLog:
     def committed(self) -> int:
         """The end of the records that are known to be committed at the start."""
         assert self.log is not None
-        return max(self.log.start, min(self._newest.end, self.log.end))
+        if self.loading:  # the snapshot is the leader's, and proves nothing about the records that it replaces
+            return self.log.start
+        return max(self.log.start, self._newest.end)
 
     # --- Snapshots
 

@@ -151,7 +151,10 @@ def test_a_snapshot_that_a_killed_process_had_not_flushed_is_durable_before_it_r
         disk.crash()
     end = image.end
     cluster.world.start(victim)
-    cluster.until(lambda: (log := cluster.controller(victim).raft.log) is not None and log.start == end)
+    raft = cluster.controller(victim).raft
+    cluster.until(lambda: raft.log is not None)
+    assert raft.hw == raft.log_start < raft.log_end, "brokers must not get the old records: they may be uncommitted"
+    cluster.until(lambda: raft.log_start == end)
     assert end in bases(DurableReader(disk))
     cluster.until(cluster.agreed, 10_000)
 
