@@ -53,6 +53,8 @@ class Trimmable(Protocol):
     @property
     def log_start(self) -> int: ...
     @property
+    def durable_start(self) -> int: ...
+    @property
     def log_end(self) -> int: ...
     def trim(self, base: LogBase) -> None: ...
     def load(self, base: LogBase, voters: Mapping[int, Voter], ctx: Context) -> None: ...
@@ -96,7 +98,7 @@ class Snapshots:
         data = image.to_snapshot()
         base = LogBase(image.end, image.controller_epoch)
         try:
-            generation = write_snapshot(ctx.disk, data, *base, needed=self._raft.log_start)
+            generation = write_snapshot(ctx.disk, data, *base, needed=self._raft.durable_start)
         except DiskFull as error:
             ctx.emit(MetadataSnapshotSkipped(what=str(error), cause="the disk is full"))
             return
@@ -180,7 +182,7 @@ class Snapshots:
             image = MetadataImage.from_snapshot(data)
             if image.end > self._raft.log_end:
                 generation = write_snapshot(
-                    ctx.disk, data, image.end, image.controller_epoch, needed=self._raft.log_start
+                    ctx.disk, data, image.end, image.controller_epoch, needed=self._raft.durable_start
                 )
                 self._received = (generation, image)
         except (BadSnapshot, DiskFull) as error:

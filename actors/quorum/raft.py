@@ -145,6 +145,11 @@ class Raft:
         """The first offset in the log."""
         return self.log.start if self.log is not None else 0
 
+    @property
+    def durable_start(self) -> int:
+        """The earliest offset at which the log may start after a power failure."""
+        return self.log.durable_start if self.log is not None else 0
+
     def confirmed(self, now: Millis) -> bool:
         """Whether this voter leads, and a majority has fetched from it a short time ago."""
         return self._leader_state is not None and not self._leader_state.silent(now, self.config.confirmed_ms)

@@ -143,6 +143,10 @@ class OneVoter:
     def leader_endpoint(self) -> str:
         return self.voters.endpoints.get(self.leader, "")
 
+    @property
+    def durable_start(self) -> int:
+        return self.log_start
+
     def win(self, ctx: Context, epoch: int | None = None) -> None:
         """Become leader in the next epoch, or in a later one."""
         self.epoch = self.epoch + 1 if epoch is None else epoch

@@ -227,6 +227,19 @@ def test_the_snapshot_that_the_log_begins_with_is_never_deleted() -> None:
     assert len(bases(scene.ctx.disk)) <= 4
 
 
+def test_nor_is_the_one_that_it_would_begin_with_after_a_power_failure(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Found by seed 364836867883257: the deletion became durable before the new start of the log."""
+    scene = Scene()
+    while not (start := scene.raft.log_start):
+        scene.decide(15)
+        scene.flush()
+    monkeypatch.setattr(OneVoter, "durable_start", start)
+    for _ in range(5):
+        scene.decide(15)
+        scene.flush()
+    assert scene.raft.log_start > start and start in bases(scene.ctx.disk)
+
+
 def test_a_leader_never_loads_a_snapshot() -> None:
     scene = Scene()
     assert scene.raft.leading
