@@ -125,6 +125,8 @@ class ClientsChecker(Checker):
         copy = self.copies.copies.get((source, done.partition))
         replica = replicas_of(host).get(done.partition)
         leading = leading_of(replica) if replica is not None else None
+        if copy is not None and done.partition in self.copies.closed:
+            replica, leading = self.copies.closed[done.partition], copy.leading
         self.premise("P8")
         what = f"{source} acknowledged {done.base_offset}-{end} of {_name(done.partition)}"
         if copy is None or leading is None or replica is None:

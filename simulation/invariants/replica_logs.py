@@ -45,6 +45,7 @@ class ReplicaLog(msgspec.Struct, eq=False):
     claimed: int = 0  # the offset that the broker reported as flushed after the last input
     leader_epoch: int = -1
     log: EpochLogView | None = None
+    replica: ReplicaView | None = None  # None once the broker has closed it
     leading: LeadingView | None = None
     moved: tuple[int, int] = (0, 0)  # the high watermark before and after the last input
     added: tuple[Line, ...] = ()  # the batches that the last input added
@@ -96,6 +97,7 @@ class ReplicaLogsChecker(Checker):
         self._at: dict[str, dict[Partition, ReplicaLog]] = {}  # the same replicas, by host
         self.histories: dict[Partition, History] = {}
         self.changed: list[ReplicaLog] = []
+        self.closed: dict[Partition, ReplicaView] = {}  # leaders that the last input closed after they had committed
         # by host: the start of its process, the end of its metadata, and the number of its replicas
         self._images: dict[str, tuple[int, int, int]] = {}
 
@@ -124,20 +126,22 @@ class ReplicaLogsChecker(Checker):
         )
 
     def passed(self) -> None:
-        self.changed = []
+        self.changed, self.closed = [], {}
 
     def handled(self, world: World, host: Host) -> None:
-        self.changed = []
+        self.changed, self.closed = [], {}
         open_here = replicas_of(host)
         self._forget_removed(host, open_here)
         here = self._at.setdefault(host.name, {})
         life = host.life
+        for partition in sorted(here.keys() - open_here.keys()):
+            self._closed(here[partition], life)
         for partition, replica in open_here.items():
             copy = here.get(partition)
             if copy is None:
                 copy = ReplicaLog(host.name, partition, LogMirror(self.history(partition).anchors))
                 here[partition] = self.copies[host.name, partition] = copy
-            log, leading = replica.log, leading_of(replica)
+            copy.replica, log, leading = replica, replica.log, leading_of(replica)
             key: tuple[int, ...] = (life, log.start, log.end, log.recovery_point, replica.hw, replica.leader_epoch)
             if leading is not None:
                 key += (leading.epoch, leading.partition_epoch, len(leading.maximal_isr))
@@ -156,6 +160,15 @@ class ReplicaLogsChecker(Checker):
                 continue
             copy.blind = False
             self.changed.append(copy)
+
+    def _closed(self, copy: ReplicaLog, life: int) -> None:
+        """A leader may commit records, and then go offline in the same input because it cannot read them."""
+        replica, copy.replica = copy.replica, None
+        if replica is not None and copy.leading is not None and copy.life == life and replica.hw > copy.hw:
+            self.closed[copy.partition] = replica
+            if not copy.blind:
+                copy.moved, copy.hw, copy.fresh = (copy.hw, replica.hw), replica.hw, False
+                self._committed(copy, self.history(copy.partition), ())
 
     def _forget_removed(self, host: Host, open_here: Mapping[Partition, ReplicaView]) -> None:
         """Forget the replicas that a broker has deleted. If the partition returns to this broker later, the log may
