@@ -39,7 +39,7 @@ class _DelayedFetch(msgspec.Struct, frozen=True):
 
 
 class Progress(msgspec.Struct):
-    """What a voter or an observer has shown to this leader. None: not in this epoch."""
+    """The progress of a voter or an observer, as this leader knows it. None: not in this epoch."""
 
     heard_at: Millis  # its last fetch, or the last answer to one
     origin: FetchingController | None = None

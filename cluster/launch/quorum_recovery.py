@@ -50,7 +50,7 @@ class Survivor(NamedTuple):
 
 
 class RecoveryPlan(NamedTuple):
-    """What a recovery keeps, and what it is known to lose."""
+    """The metadata that a recovery keeps, and its known losses."""
 
     survivors: list[Survivor]  # the one with the longest log first
     lost: list[int]  # the voters that lose their votes

@@ -1,6 +1,4 @@
-"""What the quorum's leader concludes about a follower's log that ends where the leader's own log begins, at a
-snapshot.
-"""
+"""The quorum's leader judges a follower's log that ends where the leader's own log begins, at a snapshot."""
 
 from __future__ import annotations
 
