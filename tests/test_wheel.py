@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from check_wheel import complaints
+from check_wheel import can_compile, complaints
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = "import sys; from setuptools import build_meta; build_meta.build_wheel(sys.argv[1])"
@@ -44,4 +44,4 @@ def test_a_copy_without_links_builds_a_complete_wheel(copy: Path, tmp_path: Path
     )
     assert done.returncode == 0, done.stdout + done.stderr
     [wheel] = tmp_path.glob("*.whl")
-    assert complaints(wheel) == []
+    assert complaints(wheel, compiled=can_compile()) == []

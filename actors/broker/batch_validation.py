@@ -54,12 +54,12 @@ def validate_batch(
     if foreign or compacted or largest is not None or allowed.start > 0 or latest not in allowed:
         if foreign and header.compression == LZ4:
             check_lz4_frame(memoryview(data)[HEADER_SIZE:])
-        body = body_of(data, header)
+        body = body_of(data, header) if header.compression else memoryview(data)[HEADER_SIZE : header.size]
         scan = scan_records(body, header.count)
         earliest, latest = header.base_timestamp + scan.earliest, header.base_timestamp + scan.latest
         largest = len(body) if largest is None else largest
         if (compacted and scan.keyless) or earliest not in allowed or latest not in allowed or len(body) > largest:
-            faults = list(islice(_faults(body, header, allowed, largest, compacted), MAX_RECORD_ERRORS))
+            faults = list(islice(_faults(bytes(body), header, allowed, largest, compacted), MAX_RECORD_ERRORS))
             if faults:
                 raise InvalidRecords(faults)
     # Some producers leave the largest timestamp unset. Retention and the search by time depend on it.

@@ -5,6 +5,8 @@ The scan reads every length and skips every key and value. That is still a loop 
 consecutive records have the same lengths, the loop checks only the first one. The others then form a table with one
 record in each row, and slices with a step compare its columns of lengths with the first row. A producer's next
 batch may have the same lengths, so their layout is remembered, and then the loop checks no record at all.
+
+Where the C extension is built, it checks valid batches, and this code sees only those that are invalid or unusual.
 """
 
 from __future__ import annotations
@@ -13,6 +15,8 @@ from functools import cache
 
 import msgspec
 
+from ..disk.interface import Buffer
+from . import compiled
 from .batch import InvalidBatch, long_varint, varint
 
 SHORTEST_RUN = 4  # of records with the same lengths; the loop checks fewer one by one
@@ -61,8 +65,11 @@ class _Layout(msgspec.Struct, frozen=True):
 _layouts: dict[tuple[int, int], _Layout] = {}  # by the first byte of the record and the width of its offset delta
 
 
-def scan_records(body: bytes, count: int) -> Scan:
+def scan_records(body: Buffer, count: int) -> Scan:
     """Check that `body` consists of `count` records, at least one, with consecutive offsets. Raises InvalidBatch."""
+    if compiled.IN_USE and (found := compiled.record_loops.scan(body, count)):
+        return Scan(*found)
+    body = bytes(body)
     stamps: set[int] = set()
     position = number = misses = 0
     keyless = False

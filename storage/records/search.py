@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from . import compiled
 from .batch import BatchHeader, InvalidBatch, long_varint
 
 
@@ -9,12 +10,13 @@ def first_record_from(body: bytes, header: BatchHeader, timestamp: int, offset: 
     """Return (offset, timestamp) of the first record that is at least at this timestamp and this offset. `body` has
     the records of the batch, decompressed. Raises InvalidBatch.
     """
-    at, base = 0, header.base_timestamp
+    base = header.base_timestamp
     least = -1 << 64 if header.append_time else timestamp - base
+    skipped, at = compiled.record_loops.skip_earlier(body, header.count, least) if compiled.IN_USE else (0, 0)
     # A zigzag varint below this number is too early, also if it is negative. So most need not be decoded.
     early = max(0, 2 * least)
     try:
-        for _ in range(header.count):
+        for _ in range(skipped, header.count):
             if (size := body[at]) < 128:
                 stamp_at = at + 2  # after the length and the attributes
                 at += 1 + (size >> 1)

@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from barnabas.storage.records import compiled
 from barnabas.storage.records import scan as record_scan
 from barnabas.storage.records.batch import (
     HEADER_SIZE,
@@ -18,6 +19,8 @@ from barnabas.storage.records.batch import (
     varint,
 )
 from barnabas.storage.records.scan import Scan, scan_records
+
+pytestmark = pytest.mark.usefixtures("both_versions")
 
 
 def some_batch(random: Random) -> bytes:
@@ -66,10 +69,10 @@ def test_records_with_equal_lengths_are_not_walked(
     monkeypatch.setattr(record_scan, "_walk", lambda *given: walked.extend(given[2]) or walk(*given))
     data = encode_batch([Record(b"k", b"v", (("h", b"1"),), number // 1000) for number in range(count)])
     assert scan_records(data[HEADER_SIZE:], count) == Scan(0, (count - 1) // 1000, False)
-    assert len(walked) == one_by_one
+    assert len(walked) == (0 if compiled.IN_USE else one_by_one)
     walked.clear()
     assert scan_records(data[HEADER_SIZE:], count) == Scan(0, (count - 1) // 1000, False)
-    assert len(walked) == one_by_one - 3, "the three layouts are remembered"
+    assert len(walked) == (0 if compiled.IN_USE else one_by_one - 3), "the three layouts are remembered"
 
 
 def record_bytes(delta: bytes, key: bytes = b"\1", value: bytes = b"\0") -> bytes:

@@ -2,11 +2,14 @@
 
 from contextlib import suppress
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.storage.records.batch import HEADER_SIZE, InvalidBatch, Record, decode_batch, encode_batch, parse_header
 from barnabas.storage.records.search import first_record_from
+
+pytestmark = pytest.mark.usefixtures("both_versions")
 
 TIMES = st.one_of(st.integers(0, 200), st.integers(0, 20_000), st.integers(0, 2**45))
 SIZES = st.sampled_from((0, 50, 57, 58, 200, 8_180, 8_190, 20_000))
