@@ -33,15 +33,18 @@ def copy(tmp_path: Path) -> Path:
     return made
 
 
-def test_a_copy_without_links_builds_a_complete_wheel(copy: Path, tmp_path: Path) -> None:
-    (copy / "orders.py").write_text("a script of somebody who tries Barnabas")
-    outdated = copy / "build" / "lib" / "barnabas" / "storage" / "deleted.py"
-    outdated.parent.mkdir(parents=True)
-    outdated.write_text("left by an earlier build")
-
-    done = subprocess.run(
-        [sys.executable, "-c", BUILD, tmp_path], cwd=copy, capture_output=True, text=True, check=False
-    )
+def built(copy: Path, **variables: str) -> Path:
+    command = [sys.executable, "-c", BUILD, copy.parent]
+    done = subprocess.run(command, cwd=copy, env=os.environ | variables, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    [wheel] = tmp_path.glob("*.whl")
-    assert complaints(wheel, compiled=can_compile()) == []
+    [wheel] = copy.parent.glob("*.whl")
+    return wheel
+
+
+def test_a_copy_without_links_builds_a_complete_wheel_also_if_the_compiler_fails(copy: Path) -> None:
+    (copy / "orders.py").write_text("a script of somebody who tries Barnabas")
+    assert complaints(built(copy), compiled=can_compile()) == []
+
+    [package] = copy.glob("build/lib*/barnabas")
+    (package / "storage" / "deleted.py").write_text("left by the earlier build, like its extension")
+    assert complaints(built(copy, CC="false"), compiled=False) == []

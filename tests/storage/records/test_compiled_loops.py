@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import runpy
+import shutil
 from collections import Counter
+from pathlib import Path
 from random import Random
 
 import pytest
@@ -99,3 +102,15 @@ def test_both_searches_agree_on_valid_and_damaged_records(monkeypatch):
             earlier = next((number for number, stamp in enumerate(stamps) if stamp >= least), count)
             assert compiled.record_loops.skip_earlier(body, count, least)[0] == earlier
     assert len(seen) == 3 and min(seen.values()) > 200
+
+
+def test_an_extension_is_not_used_after_its_source_has_changed(tmp_path):
+    loader, source = shutil.copy(compiled.__file__, tmp_path), tmp_path / "record_loops.c"
+
+    def in_use() -> bool:
+        return runpy.run_path(loader, run_name=f"{compiled.__package__}.copy")["IN_USE"]
+
+    assert in_use(), "a wheel has no C file"
+    source.write_bytes(Path(compiled.__file__).with_name(source.name).read_bytes() + b"\n")
+    with pytest.warns(UserWarning, match="record_loops.c has changed and is not used"):
+        assert not in_use()
