@@ -18,7 +18,10 @@ import argparse
 import statistics
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import nullcontext
+from functools import partial
+from itertools import islice, repeat
 
 import msgspec
 import psutil  # type: ignore[import-untyped]
@@ -112,11 +115,24 @@ def produce_for(
 
 def send_for(producer: Producer, topic: str, value: bytes, seconds: float, most: int = sys.maxsize) -> int:
     """Send as many records as the producer accepts in this time, up to `most`, and flush them. Return their number."""
+    return send_records(producer, topic, repeat((None, value)), seconds, most)
+
+
+def send_records(
+    producer: Producer,
+    topic: str,
+    records: Iterator[tuple[bytes | None, bytes]],
+    seconds: float,
+    most: int = sys.maxsize,
+    headers: list[tuple[str, str | bytes | None]] | None = None,
+) -> int:
+    """Like `send_for`, with these keys and values."""
     end, sent = time.monotonic() + seconds, 0
+    produce = partial(producer.produce, headers=headers) if headers else producer.produce
     while time.monotonic() < end and sent < most:
-        for _ in range(min(CHUNK, most - sent)):
+        for key, value in islice(records, min(CHUNK, most - sent)):
             try:
-                producer.produce(topic, value)
+                produce(topic, value, key)
             except BufferError:  # the local queue is full, because the brokers are slower than the producer
                 producer.poll(0.01)
             else:

@@ -14,7 +14,7 @@ from .versus_program import Program
 TRANSACTION_S = 0.1
 
 
-def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
+def measure(rounds: int, seconds: float, warm_up_s: float | None) -> VersusReport:
     """Measure both systems, or Barnabas alone where Apache Kafka cannot run."""
     with ExitStack() as running:
         comparison = Comparison(running, warm_up_s, lambda program: _figures(program, seconds))

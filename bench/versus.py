@@ -4,6 +4,8 @@ Both clusters have three brokers and run for the whole time. They take turns at 
 the machine's speed affects both, and each goes first in every second round. Start, memory and failover are measured
 once for each cluster.
 
+A JVM gets faster for minutes, and a cold one can halve Kafka's figures. So Kafka gets load until it gains no more.
+
 The consumer reads the same number of records from both clusters. Its own thread limits it, so the machine's speed at
 that moment matters more than the brokers do. For this reason the clusters take turns several times in each round.
 """
@@ -13,7 +15,7 @@ import statistics
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import AbstractContextManager, ExitStack
 from functools import partial
 from typing import NamedTuple, TypeVar
 
@@ -21,7 +23,8 @@ import msgspec
 
 from ..cluster import Cluster
 from .apache_kafka import ApacheKafka, KafkaUnavailable, class_path
-from .machine import Machine, machine, print_json
+from .machine import Machine, Moved, machine, print_json
+from .traffic import SHAPES, Shape
 from .versus_program import Program
 
 RATES = (1_000, 10_000, 50_000)
@@ -30,10 +33,17 @@ KAFKA_HEAP = "1G"  # as in Kafka's start script
 SETTLE_S = 2.0  # after a measurement: a cluster deletes its files in the background, which would slow down the other
 READS = 6  # of each backlog
 BACKLOG_PER_S = 200_000  # records, for each second of a measurement: all reads together take about that time
+LEAST = 0.01  # figures have two decimals, and a very short measurement may find no processor time
+GAIN = 1.03  # a rate that exceeds its best so far by less is no gain
+ROUNDS_WITHOUT_GAIN = 3
+DURABILITIES = ("os", "fsync")
 RIVALS = {"Barnabas os": "Kafka", "Barnabas fsync": "Kafka flush"}
 
 T = TypeVar("T")
 Rounds = dict[str, dict[str, list[float]]]  # by figure and by column
+Figures = dict[str, float]
+Measurement = Callable[[Program, float], Figures]
+Backlog = Callable[[int], AbstractContextManager[Callable[[], Moved]]]
 
 
 class VersusReport(msgspec.Struct, frozen=True):
@@ -45,28 +55,38 @@ class VersusReport(msgspec.Struct, frozen=True):
     rounds: Rounds
     medians: dict[str, dict[str, float]]
     ratios: Rounds  # each value of Barnabas, divided by Kafka's of the same round
+    warm_up_s: float = 0  # how long Apache Kafka had load before the first round
 
 
 class _System(NamedTuple):
     ready_s: float
-    columns: dict[str, Program]  # the first one does not wait for flushes
+    columns: dict[str, Program]  # one for each durability
 
 
 class Comparison:
     """The running clusters and their figures. Barnabas runs alone where Apache Kafka cannot run.
 
-    `load` is repeated on Apache Kafka for `warm_up_s`.
+    `load` is repeated on Apache Kafka for `warm_up_s`; if that is None, until its rates gain no more.
     """
 
-    def __init__(self, running: ExitStack, warm_up_s: float, load: Callable[[Program], object]) -> None:
+    def __init__(
+        self,
+        running: ExitStack,
+        warm_up_s: float | None,
+        load: Callable[[Program], Figures],
+        durabilities: Sequence[str] = DURABILITIES,
+    ) -> None:
         self._machine = machine()
         self._figures: Rounds = {}
         self._skipped: str | None = None
-        self.systems = [_barnabas(running)]
+        self._warm_up_s = 0.0
+        self.systems = [_barnabas(running, durabilities)]
         try:
-            self.systems.append(_kafka(running, warm_up_s, load))
+            self.systems.append(_kafka(running, durabilities))
         except KafkaUnavailable as reason:
             self._skipped = str(reason)
+        else:
+            self._warm_up_s = warm_up(partial(load, next(iter(self.systems[1].columns.values()))), warm_up_s)
 
     def turns(self, rounds: int) -> Iterator[dict[str, Program]]:
         """Yield each pair of rivals of each round, by column and in the order of their turns."""
@@ -74,7 +94,7 @@ class Comparison:
             for pair in zip(*(system.columns.items() for system in self.systems), strict=True):
                 yield dict(_in_turn(pair, number))
 
-    def note(self, column: str, values: dict[str, float]) -> None:
+    def note(self, column: str, values: Figures) -> None:
         for figure, value in values.items():
             self._figures.setdefault(figure, {}).setdefault(column, []).append(round(value, 2))
 
@@ -83,33 +103,67 @@ class Comparison:
             figure: {column: round(statistics.median(values), 2) for column, values in columns.items()}
             for figure, columns in self._figures.items()
         }
-        return VersusReport(self._machine, seconds, self._skipped, self._figures, medians, ratios(self._figures))
+        figures = self._figures
+        return VersusReport(self._machine, seconds, self._skipped, figures, medians, ratios(figures), self._warm_up_s)
 
 
-def measure(rounds: int, seconds: float, warm_up_s: float) -> VersusReport:
+def warm_up(load: Callable[[], Figures], seconds: float | None) -> float:
+    """Repeat the load for this time; with None, until several rounds in a row have no gain in any rate of records.
+    Return the seconds that it took.
+    """
+    began, without_gain = time.monotonic(), 0
+    best: Figures = {}
+    while without_gain < ROUNDS_WITHOUT_GAIN if seconds is None else time.monotonic() < began + seconds:
+        without_gain += 1
+        for figure, value in load().items():
+            if figure.endswith("records/s") and value > GAIN * best.get(figure, 0):
+                best[figure], without_gain = value, 0
+    return round(time.monotonic() - began, 1)
+
+
+def measure(
+    rounds: int,
+    seconds: float,
+    warm_up_s: float | None,
+    durabilities: Sequence[str] = DURABILITIES,
+    *,
+    only_traffic: bool = False,
+) -> VersusReport:
     """Measure both systems, or Barnabas alone where Apache Kafka cannot run."""
     with ExitStack() as running:
-        comparison = Comparison(running, warm_up_s, partial(_warm_up, seconds))
+        comparison = Comparison(running, warm_up_s, partial(_all_traffic, seconds), durabilities)
         note = comparison.note
         for programs in comparison.turns(rounds):
-            for measurement in _MEASUREMENTS:
-                for column, program in programs.items():
-                    time.sleep(min(SETTLE_S, seconds))
-                    note(column, measurement(program, seconds))
-            for column, rate in consume_in_turn(programs, seconds).items():
-                note(column, {"consume 100 B, records/s": rate})
-        for system in comparison.systems:
+            _take_turns(comparison, programs, _TRAFFIC, seconds)
+            for column, figures in _consume_events(programs, seconds).items():
+                note(column, figures)
+            if not only_traffic:
+                _take_turns(comparison, programs, _EQUAL_RECORDS, seconds)
+                for column, rate in consume_in_turn(programs, seconds).items():
+                    note(column, {"consume 100 B, records/s": rate})
+        for system in () if only_traffic else comparison.systems:
             column, program = next(iter(system.columns.items()))
             note(column, {"time to ready, s": system.ready_s, "memory, MB": program.memory() / 1e6})
             note(column, {"kill -9 to the next acknowledgement, s": program.failover()})
     return comparison.report(seconds)
 
 
+def _take_turns(
+    comparison: Comparison, programs: Mapping[str, Program], measurements: Sequence[Measurement], seconds: float
+) -> None:
+    for measurement in measurements:
+        for column, program in programs.items():
+            time.sleep(min(SETTLE_S, seconds))
+            comparison.note(column, measurement(program, seconds))
+
+
 def ratios(rounds: Rounds) -> Rounds:
     """Divide each value of Barnabas by that of its rival in the same round."""
     return {
         figure: {
-            ours: [round(value / other, 3) for value, other in zip(columns[ours], columns[rival], strict=True)]
+            ours: [
+                round(value / max(other, LEAST), 3) for value, other in zip(columns[ours], columns[rival], strict=True)
+            ]
             for ours, rival in RIVALS.items()
             if rival in columns
         }
@@ -119,63 +173,85 @@ def ratios(rounds: Rounds) -> Rounds:
 
 def consume_in_turn(programs: Mapping[str, Program], seconds: float) -> dict[str, float]:
     """Read a backlog of each cluster several times. Return the records per second of all reads, by column."""
-    rates: dict[str, list[int]] = {column: [] for column in programs}
+    reads = _read_in_turn({column: program.backlog for column, program in programs.items()}, seconds)
+    return {column: _rate(moved) for column, moved in reads.items()}
+
+
+def _consume_events(programs: Mapping[str, Program], seconds: float) -> dict[str, Figures]:
+    backlogs = {column: partial(program.backlog, of_events=True) for column, program in programs.items()}
+    return {column: _rate_and_cost("consume JSON", moved) for column, moved in _read_in_turn(backlogs, seconds).items()}
+
+
+def _read_in_turn(backlogs: Mapping[str, Backlog], seconds: float) -> dict[str, list[Moved]]:
+    reads: dict[str, list[Moved]] = {column: [] for column in backlogs}
     records = int(BACKLOG_PER_S * seconds)
     with ExitStack() as topics:
-        readers = [(column, topics.enter_context(program.backlog(records))) for column, program in programs.items()]
+        readers = [(column, topics.enter_context(backlog(records))) for column, backlog in backlogs.items()]
         time.sleep(min(SETTLE_S, seconds))
         for number in range(READS):
             for column, read in _in_turn(readers, number):
-                rates[column].append(read().records_per_s)
-    return {column: round(statistics.harmonic_mean(values)) for column, values in rates.items()}
+                reads[column].append(read())
+    return reads
+
+
+def _rate(runs: Sequence[Moved]) -> int:
+    return round(statistics.harmonic_mean([run.records_per_s for run in runs]))
+
+
+def _rate_and_cost(what: str, runs: Sequence[Moved]) -> Figures:
+    cost = statistics.mean(run.broker_cpu_s_per_million or 0 for run in runs)
+    return {f"{what}, records/s": _rate(runs), f"{what}, brokers' CPU s per million": cost}
 
 
 def _in_turn(pair: Sequence[T], number: int) -> Sequence[T]:
     return pair[::-1] if number % 2 else pair
 
 
-def _barnabas(running: ExitStack) -> _System:
+def _barnabas(running: ExitStack, durabilities: Sequence[str]) -> _System:
     began = time.monotonic()
     cluster = running.enter_context(Cluster(brokers=3))
     ready_s = time.monotonic() - began
     pids = {node: cluster.process(node).pid for node in cluster.nodes}
-    columns = {f"Barnabas {kind}": Program(cluster.kafka, pids, {"durability": kind}) for kind in ("os", "fsync")}
+    columns = {f"Barnabas {kind}": Program(cluster.kafka, pids, {"durability": kind}) for kind in durabilities}
     return _System(ready_s, columns)
 
 
-def _kafka(running: ExitStack, warm_up_s: float, load: Callable[[Program], object]) -> _System:
+def _kafka(running: ExitStack, durabilities: Sequence[str]) -> _System:
     class_path()  # the download does not belong to the start
     began = time.monotonic()
     kafka = running.enter_context(ApacheKafka(3, KAFKA_PROPERTIES, heap=KAFKA_HEAP, sessions=True))
-    ready = time.monotonic()
-    default = Program(kafka.bootstrap, kafka.pids, {})
-    while time.monotonic() < ready + warm_up_s:
-        load(default)
-    flushing = Program(kafka.bootstrap, kafka.pids, {"flush.messages": "1"})
-    return _System(ready - began, {"Kafka": default, "Kafka flush": flushing})
+    configs = {"os": {}, "fsync": {"flush.messages": "1"}}
+    columns = {RIVALS[f"Barnabas {kind}"]: Program(kafka.bootstrap, kafka.pids, configs[kind]) for kind in durabilities}
+    return _System(time.monotonic() - began, columns)
 
 
-def _warm_up(seconds: float, program: Program) -> None:
-    for measurement in _MEASUREMENTS:
-        measurement(program, seconds)
-    consume_in_turn({"Kafka": program}, seconds)
+def _all_traffic(seconds: float, program: Program) -> Figures:
+    figures = _consume_events({"": program}, seconds)[""]
+    for measurement in _TRAFFIC:
+        figures |= measurement(program, seconds)
+    return figures
 
 
-def _small_records(program: Program, seconds: float) -> dict[str, float]:
+def _traffic(shape: Shape, program: Program, seconds: float) -> Figures:
+    return _rate_and_cost(f"produce {shape.name}", [program.traffic(shape, seconds)])
+
+
+def _small_records(program: Program, seconds: float) -> Figures:
     return {"produce 100 B, records/s": program.produce(100, seconds).records_per_s}
 
 
-def _large_records(program: Program, seconds: float) -> dict[str, float]:
+def _large_records(program: Program, seconds: float) -> Figures:
     produced = program.produce(1_000, seconds)
     return {"produce 1 KB, MB/s": produced.records_per_s / 1_000}
 
 
-def _latency(rate: int, program: Program, seconds: float) -> dict[str, float]:
+def _latency(rate: int, program: Program, seconds: float) -> Figures:
     times = program.latency(rate, seconds)
     return {f"latency at {rate:,}/s, p{share}, ms": times.at(share / 100) for share in (50, 99)}
 
 
-_MEASUREMENTS: list[Callable[[Program, float], dict[str, float]]] = [
+_TRAFFIC: list[Measurement] = [partial(_traffic, shape) for shape in SHAPES]
+_EQUAL_RECORDS: list[Measurement] = [
     _small_records,
     _large_records,
     *(partial(_latency, rate) for rate in RATES),
@@ -188,7 +264,11 @@ def _spread(values: list[float]) -> str:
 
 def run(arguments: argparse.Namespace) -> int:
     """Run `barnabas bench versus`. Returns the exit code."""
-    show(measure(arguments.rounds, arguments.seconds, arguments.warm_up), as_json=arguments.json)
+    durabilities = [arguments.durability] if arguments.durability else DURABILITIES
+    report = measure(
+        arguments.rounds, arguments.seconds, arguments.warm_up, durabilities, only_traffic=arguments.traffic
+    )
+    show(report, as_json=arguments.json)
     return 0
 
 
@@ -206,7 +286,8 @@ def show(report: VersusReport, *, as_json: bool) -> None:
         cells = (f"{medians[column]:,}" if column in medians else "-" for column in columns)
         print(figure.ljust(width), *(f"{cell:>15}" for cell in cells))
     if report.kafka_skipped is None:
-        print("\nBarnabas divided by Kafka in the same round: median (lowest to highest)")
+        print(f"\nKafka was warmed up for {report.warm_up_s:.0f} s.")
+        print("Barnabas divided by Kafka in the same round: median (lowest to highest)")
         for figure, by_column in report.ratios.items():
             print(figure.ljust(width), *(f"  {column} {_spread(values)}" for column, values in by_column.items()))
     print(report.machine.sentence())

@@ -1,7 +1,7 @@
 """The confluent-kafka program of `bench versus` and `bench transaction`, the same for Barnabas and for Apache Kafka.
 
-The producer is idempotent and has `linger.ms=5`, the consumer has `fetch.queue.backoff.ms=10`. All other options have
-their defaults. Each measurement has a new topic with six partitions and three replicas, which is deleted afterwards.
+Outside the shapes of `traffic`, the producer is idempotent. The consumer has `fetch.queue.backoff.ms=10`. All other
+options have their defaults. Each measurement has a new topic with three replicas, which is deleted afterwards.
 """
 
 import os
@@ -12,17 +12,21 @@ import uuid
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
+from itertools import cycle
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 
 from ..client.errors import BarnabasError
-from .kafka_clients import UNPAUSED, consume_all, create_topic, send_for
+from .kafka_clients import UNPAUSED, consume_all, create_topic, send_for, send_records
 from .latency import EVERY, TICK_S, Quantiles
 from .machine import Meter, Moved, processes
+from .traffic import HEADERS, JSON, Shape, events, send_singly
 
 PARTITIONS = 6
 TIMEOUT_S = 120
+
+Settings = dict[str, str | int | bool]
 
 
 class Program:
@@ -40,11 +44,19 @@ class Program:
         with self._topic() as topic:
             return self._fill(topic, value_bytes, seconds)
 
+    def traffic(self, shape: Shape, seconds: float) -> Moved:
+        """Write events of this shape as fast as possible."""
+        with self._topic(shape.partitions) as topic:
+            return self._fill_with_events(topic, shape, seconds)
+
     @contextmanager
-    def backlog(self, records: int) -> Iterator[Callable[[], Moved]]:
-        """Fill a topic with records of 100 B. Yield a function that reads all of them with a new consumer."""
+    def backlog(self, records: int, *, of_events: bool = False) -> Iterator[Callable[[], Moved]]:
+        """Fill a topic with events, or records of 100 B. Yield a function that reads them with a new consumer."""
         with self._topic() as topic:
-            self._fill(topic, 100, TIMEOUT_S, records)
+            if of_events:
+                self._fill_with_events(topic, JSON, TIMEOUT_S, records)
+            else:
+                self._fill(topic, 100, TIMEOUT_S, records)
             yield partial(consume_all, self._bootstrap, topic, PARTITIONS, self._brokers, UNPAUSED)
 
     def _fill(self, topic: str, value_bytes: int, seconds: float, most: int = sys.maxsize) -> Moved:
@@ -53,6 +65,23 @@ class Program:
         produced = meter.moved(send_for(producer, topic, bytes(value_bytes), seconds, most))
         self._flush(producer)
         return produced
+
+    def _fill_with_events(self, topic: str, shape: Shape, seconds: float, most: int = sys.maxsize) -> Moved:
+        settings: Settings = {"enable.idempotence": False, "compression.type": shape.compression}
+        if shape.waiting_producers:
+            settings["linger.ms"] = 0
+        producers = [
+            self._producer(topic, shape.partitions, settings, only_errors=not shape.waiting_producers)
+            for _ in range(shape.waiting_producers or 1)
+        ]
+        records, meter = cycle(events()), Meter(self._brokers)
+        if shape.waiting_producers:
+            sent = send_singly(producers, topic, seconds)
+        else:
+            sent = send_records(producers[0], topic, records, seconds, most, HEADERS if shape.headers else None)
+        for producer in producers:
+            self._flush(producer)
+        return meter.moved(sent)
 
     def latency(self, rate: int, seconds: float) -> Quantiles:
         """Write at a fixed rate. Each latency counts from the time when its record was due, as in `latency`."""
@@ -127,14 +156,22 @@ class Program:
             return time.monotonic() - began
 
     @contextmanager
-    def _topic(self) -> Iterator[str]:
+    def _topic(self, partitions: int = PARTITIONS) -> Iterator[str]:
         topic = f"versus-{uuid.uuid4().hex}"
-        create_topic(self._bootstrap, topic, PARTITIONS, 3, self._configs)
+        create_topic(self._bootstrap, topic, partitions, 3, self._configs)
         yield topic
         admin = AdminClient({"bootstrap.servers": self._bootstrap, "log_level": 0})
         admin.delete_topics([topic])[topic].result(TIMEOUT_S)
 
-    def _producer(self, topic: str, *, only_errors: bool = False, transactional: bool = False) -> Producer:
+    def _producer(
+        self,
+        topic: str,
+        partitions: int = PARTITIONS,
+        settings: Settings | None = None,
+        *,
+        only_errors: bool = False,
+        transactional: bool = False,
+    ) -> Producer:
         """Return a producer that already has its id and its connections."""
         producer = Producer(
             {
@@ -145,12 +182,13 @@ class Program:
                 "on_delivery": self._delivered,
                 "log_level": 0,
                 **({"transactional.id": topic} if transactional else {}),
+                **(settings or {}),
             }
         )
         if transactional:
             producer.init_transactions(TIMEOUT_S)
             producer.begin_transaction()
-        for partition in range(PARTITIONS):
+        for partition in range(partitions):
             producer.produce(topic, b"first", partition=partition)
         self._flush(producer)
         if transactional:

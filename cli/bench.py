@@ -133,6 +133,7 @@ def register(commands: Commands) -> None:
         help="compare with Apache Kafka on this machine, which needs Java and Maven",
         examples="""
             barnabas bench versus --json
+            barnabas bench versus --traffic --durability os   the traffic of applications, against Kafka's defaults
             barnabas bench versus --rounds 1 --warm-up 10     a first impression
         """,
     )
@@ -148,8 +149,13 @@ def register(commands: Commands) -> None:
         verb.add_argument("--rounds", type=positive, default=5, metavar="N", help="default: 5")
         verb.add_argument("--seconds", type=seconds, default=5.0, metavar="S", help="of each measurement (default: 5)")
         verb.add_argument(
-            "--warm-up", type=seconds, default=60.0, metavar="S", help="seconds of load for the JVMs (default: 60)"
+            "--warm-up",
+            type=seconds,
+            metavar="S",
+            help="seconds of load for the JVMs (default: until three rounds in a row show no gain)",
         )
+    versus.add_argument("--traffic", action="store_true", help="measure only JSON events: four shapes and a consumer")
+    versus.add_argument("--durability", choices=("os", "fsync"), help="measure only this one (default: both)")
     versus.set_defaults(run=run_versus)
     transaction.set_defaults(run=run_transaction)
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.bench import versus
+from barnabas.bench import traffic, versus
 from barnabas.cli import main
 
 
@@ -19,7 +19,9 @@ def test_without_java_barnabas_is_measured_alone(tmp_path, monkeypatch, capsys):
     medians = report["medians"]
     assert list(medians["produce 100 B, records/s"]) == ["Barnabas os", "Barnabas fsync"]
     assert list(medians["kill -9 to the next acknowledgement, s"]) == ["Barnabas os"]
-    assert all(value > 0 for columns in medians.values() for value in columns.values())
+    assert all(value > 0 for figure, columns in medians.items() if "CPU" not in figure for value in columns.values())
+    assert medians["produce JSON of 20 waiting producers, brokers' CPU s per million"]["Barnabas fsync"] > 0
+    assert sum(" JSON" in figure for figure in medians) == 10  # a rate and a cost for four shapes and a consumer
 
 
 @pytest.mark.long
@@ -59,3 +61,15 @@ def test_both_clusters_get_the_same_backlog_and_go_first_equally_often():
     assert backlogs == [2_000, 2_000]
     assert "".join(reads) == "abbaabbaabba"
     assert rates == {"a": 100, "b": 150}  # all records divided by all seconds, so that a stall counts in full
+
+
+def test_the_warm_up_ends_after_three_rounds_in_which_no_rate_gains():
+    small, large = [10, 20, 20, 19, 20.5, 20, 9, 20, 99], [5, 5, 5, 5, 6, 6, 6, 6, 99]
+    costs = iter(range(1, 99))
+    versus.warm_up(lambda: {"a, records/s": small.pop(0), "b, records/s": large.pop(0), "CPU s": next(costs)}, None)
+    assert small == large == [99]
+
+
+def test_the_events_are_json_of_every_length_from_80_to_145_bytes():
+    assert {len(value) for _, value in traffic.events()} == set(range(80, 146))
+    assert all(key == b"user-%d" % json.loads(value)["user"] for key, value in traffic.events())
