@@ -380,15 +380,10 @@ class NodeLoop:
     # --- Turns ---
 
     def ready(self) -> None:
-        """Schedule a turn, because there is something to receive."""
+        """Schedule a turn, because there is something to receive. It takes the inputs of all sockets together."""
         if not self._scheduled and self._loop is not None:
             self._scheduled = True
             self._loop.call_soon(self._turn)
-
-    def turn_now(self) -> None:
-        """Run a turn, unless one is scheduled: that one takes the inputs of all sockets together."""
-        if not self._scheduled:
-            self._turn()
 
     def _listen(self) -> None:
         self._woken = False  # reset this first, so that a message that is added from now on schedules `_listen` again
@@ -466,13 +461,15 @@ class NodeLoop:
             self._finish(Ended(Ending.STOPPED, effects.stop))
 
     def _input(self, what: str, give: Callable[[Millis, Millis], None]) -> None:
-        """Give the node an input that is not a message or a timer."""
+        """Give the node an input that is not a message or a timer. It joins the next turn if one is scheduled."""
         node, sockets = self._node, self._sockets
         if node is None or sockets is None or self._finished is None or self._finished.done():
             return
         began = monotonic()
         give(*self._clocks())
-        self._settle(node, sockets, self._handled(node, began, what))
+        at = self._handled(node, began, what)
+        if not self._scheduled or self.ended is not None:
+            self._settle(node, sockets, at)
 
     def _handled(self, node: Node, began: float, what: object) -> float:
         """Carry out the effects of an input, and report it if it was slow. Return the time."""

@@ -64,16 +64,10 @@ Received = tuple[Envelope, str, "Caller | None"]
 
 
 class Listener(Protocol):
-    """Gets notifications from the sockets. Its methods may send messages, but only `turn_now` may make other calls to
-    the sockets.
-    """
+    """Gets notifications from the sockets. Its methods may send messages, but make no other calls to the sockets."""
 
     def ready(self) -> None:
         """There may be messages to `receive`."""
-        ...
-
-    def turn_now(self) -> None:
-        """Like `ready`, but the event loop itself has called, so the listener may use the sockets at once."""
         ...
 
     def peer_disconnected(self, endpoint: str) -> Callable[[], None]:
@@ -353,7 +347,7 @@ class Sockets:
         else:
             line.queued = True
             self.readable.append(line)
-        self._listener.turn_now()
+        self._listener.ready()
 
     def _opened(self, line: _Line) -> None:
         if not self._closed and not line.socket.closed:
