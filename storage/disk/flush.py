@@ -9,11 +9,11 @@ it for a single rename or open, and never during an fsync:
 - The flush takes the lock to read a path and to use it at once: to open the file, or to rename a finished replacement
   to it. So a deleted file does not come back, and a replacement follows its directory.
 
-A flush syncs the contents first, then renames the replacements, then syncs the directories. A few files are synced in
-parallel. Each fdatasync of a file that has grown waits for a commit of the file system's journal, and calls that wait
-at the same time share one commit. Measured on ext4 with three processes that flush three files each: 5.7 ms one after
-the other, 1.5 ms in parallel. Many files are synced with one call for the whole file system (`syncfs.py`), or in
-parallel where this call is not possible.
+A flush syncs the contents first, then renames the replacements, then syncs the directories. Several files are synced
+with one call for the whole file system (`syncfs.py`), or in parallel where this call is not possible or would be slow.
+Each fdatasync of a file that has grown waits for a commit of the file system's journal, and calls that wait at the same
+time share one commit. Measured on ext4 with three processes that flush three files each: 5.7 ms one after the other,
+1.5 ms in parallel.
 
 Every error is final. The kernel reports a lost page once and then marks it as clean, so a second fsync would report
 success without the data. A lack of descriptors is no such error, so the flush waits for one.
@@ -41,7 +41,6 @@ DESCRIPTOR_TRIES = 3_000
 DESCRIPTOR_PAUSE_S = 0.01
 THREADS = 8
 SPARE_INODES = 1000
-FEW = 4  # above this number of files, one call for the whole file system is cheaper
 
 
 def sentence(operation: str, path: str, error: OSError) -> str:
@@ -247,9 +246,6 @@ class RealFlush:
         if len(targets) <= 1:
             for target in targets:
                 sync(target)
-            return
-        if len(targets) <= FEW:
-            self._threads.each(sync, targets)
             return
         if self._file_system_sync.usable(len(targets)):
             self._file_system_sync.sync()

@@ -4,8 +4,8 @@
 another thread while the node continues to write, rename and delete. `flush.py` has the rules that make this safe. A job
 reads through a `FileReader`, which shares no state with the disk.
 
-*Descriptors.* Recently used files stay open (`files.py`). A flush works on duplicates of the descriptors, so the disk
-may close its own. After the deletion of a large file, another thread frees its blocks (`reaper.py`).
+*Descriptors.* Recently used files stay open (`files.py`). A flush works on descriptors of its own, so the disk
+may close these. After the deletion of a large file, another thread frees its blocks (`reaper.py`).
 
 *Failed appends.* The kernel may write half of an append and then report ENOSPC. Then the disk cuts the file back to its
 old size. If even that fails, the disk has failed, because a whole batch after half a batch would be corruption.
@@ -289,7 +289,9 @@ class RealDisk(FileReader):
         self._working("flush")
         paths, directories = self._unsynced.drain()
         files = [FlushTarget(path) for path in paths]
-        for target in files[: self._open.limit // 2 or 1]:  # the flush opens the other files itself, one at a time
+        # The flush opens the other files itself, one at a time. One call for the whole file system needs none.
+        duplicates = 0 if len(files) > 1 and self._file_system_sync.in_use else self._open.limit // 2 or 1
+        for target in files[:duplicates]:
             if file := self._open.get(target.path):
                 try:
                     target.fd = os.dup(file.fd)

@@ -11,9 +11,10 @@ The call has two limits:
   with this call. The kernel reports an error once per open descriptor. So this module opens its descriptor before the
   first write and keeps it.
 - It also writes, and waits for, the data of other programs on the same file system, and of topics with durability "os".
-  So it is not used while the machine has much unwritten data. After a slow call, the next one has to wait a hundred
-  times as long as the call took. The exception is a disk that is slow for every kind of flush: if flushing the files
-  one by one would take even longer, which is measured each time, one call is still the best choice.
+  So it is not used while the machine has much unwritten data, and for few files only while it has very little. After a
+  slow call, the next one has to wait a hundred times as long as the call took. The exception is a disk that is slow for
+  every kind of flush: if flushing the files one by one would take even longer, which is measured each time, one call is
+  still the best choice.
 """
 
 from __future__ import annotations
@@ -26,6 +27,8 @@ from functools import cache
 
 FILE_SYSTEMS = frozenset({"ext4", "xfs", "btrfs"})
 LITTLE = 64 << 20  # unwritten bytes of the whole machine; a disk writes them in about 100 ms
+FEW = 4  # so many files are quickly synced in parallel too
+VERY_LITTLE = 4 << 20  # replaces `LITTLE` for few files
 LOOK_SECONDS = 0.05
 SLOW_SECONDS = 0.1
 REST = 100.0  # a slow call is not repeated for this many times its duration
@@ -105,20 +108,23 @@ class FileSystemSync:
         self._not_before = float("-inf")
         self._slow = 0.0  # the duration of the last slow call
         self._seconds_per_file = 0.0  # the average seconds per file when many are synced one by one; 0: unknown
-        # The time of the last look at the unwritten bytes, and whether they were few.
-        self._little = (float("-inf"), False)
+        self._looked_at = float("-inf")  # the time of the last look at the unwritten bytes
+        self._unwritten_then = 0
+        self.in_use = False  # `usable` has said yes the last time
 
     def usable(self, files: int) -> bool:
         """Whether one `sync` is the better choice now than syncing this number of files one by one."""
         now = self._clock()
+        self.in_use = False
         if self._fd < 0 or (now < self._not_before and files * self._seconds_per_file <= self._slow):
             return False
-        if now - self._little[0] >= LOOK_SECONDS:
+        if now - self._looked_at >= LOOK_SECONDS:
             try:
-                self._little = (now, self._unwritten() <= LITTLE)
+                self._looked_at, self._unwritten_then = now, self._unwritten()
             except OSError:  # no descriptor is left to ask, and `sync` needs none
                 return True
-        return self._little[1]
+        self.in_use = self._unwritten_then <= (LITTLE if files > FEW else VERY_LITTLE)
+        return self.in_use
 
     def sync(self) -> None:
         """Make every earlier write durable. Returns when that is done. Raises OSError."""

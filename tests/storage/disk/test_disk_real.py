@@ -21,10 +21,18 @@ from pathlib import Path
 import pytest
 
 from barnabas.storage.disk.files import FileReader
-from barnabas.storage.disk.flush import FEW, System
+from barnabas.storage.disk.flush import System
 from barnabas.storage.disk.interface import Buffer, DiskFull, StorageError
 from barnabas.storage.disk.real import RealDisk
-from barnabas.storage.disk.syncfs import LITTLE, LOOK_SECONDS, syncfs, syncfs_suffices, unwritten_bytes
+from barnabas.storage.disk.syncfs import (
+    FEW,
+    LITTLE,
+    LOOK_SECONDS,
+    VERY_LITTLE,
+    syncfs,
+    syncfs_suffices,
+    unwritten_bytes,
+)
 
 
 class Broken(System):
@@ -276,6 +284,7 @@ def touch(disk: RealDisk, files: int) -> None:
 @needs_syncfs
 def test_many_files_are_flushed_by_one_call_and_a_few_by_themselves(tmp_path: Path) -> None:
     disk, system = whole_disk(tmp_path)
+    system.unwritten = VERY_LITTLE + 1
     touch(disk, 100)
     flush(disk)
     assert (system.whole_syncs, len(system.synced)) == (1, 2)  # the directories "d" and ""
@@ -363,6 +372,25 @@ def test_but_where_files_take_longer_one_by_one_it_is_repeated_all_the_same(tmp_
     touch(disk, 100)
     flush(disk)
     assert system.whole_syncs == 2, "and 0.5 s is not"
+    disk.close()
+
+
+@needs_syncfs
+def test_two_files_are_flushed_by_one_call_while_very_little_is_unwritten(tmp_path: Path) -> None:
+    now = 0.0
+    disk, system = whole_disk(tmp_path, lambda: now)
+    system.unwritten = VERY_LITTLE
+    touch(disk, 2)
+    flush(disk)
+    assert (system.whole_syncs, system.synced) == (2, [])  # the files, and their directories
+    touch(disk, 1)
+    flush(disk)
+    assert (system.whole_syncs, system.synced) == (2, [inode(tmp_path / "data/d/0")])
+    system.unwritten, now = VERY_LITTLE + 1, LOOK_SECONDS
+    system.synced.clear()
+    touch(disk, 2)
+    flush(disk)  # it expected one call, so it got no descriptors
+    assert (system.whole_syncs, set(system.synced)) == (2, {inode(tmp_path / f"data/d/{index}") for index in (0, 1)})
     disk.close()
 
 
