@@ -113,7 +113,8 @@ class BrokerConfig(msgspec.Struct, frozen=True):
     replica_lag_ms: int = 5000
     fetch_wait_ms: int = 250
     fetch_retry_ms: int = 250
-    # After a larger answer the leader probably has more records, which the follower fetches while it flushes.
+    # After a larger answer the leader probably has more records. The follower fetches them while it flushes, and does
+    # not wait for other followers.
     small_answer_bytes: int = 128 << 10
     grace_ms: int = 60_000  # after this time, directories without a topic in the metadata are removed
     stop_ms: int = 10_000  # the time limit for a controlled shutdown
@@ -192,6 +193,7 @@ class Broker(Actor):
             self._advance,
             self.roles.failed,
             config.replica_lag_ms,
+            config.small_answer_bytes,
         )
         self.isr_maintenance = IsrMaintenance(
             self.replicas,

@@ -5,6 +5,10 @@ an error or a divergence for the follower; otherwise it delays the request. It a
 (`flush_replies`). So each follower gets one answer for all `Produce` requests that arrived together, and not one round
 trip per partition. A new high watermark alone is sent with the next records, or after 100 ms at the latest.
 
+Under many small writes the followers are answered in step. A follower's answer waits up to 10 ms for the next request
+of another one that copies the same partitions, because nothing can be committed without that one anyway. The answers
+are then fewer and larger, and the log is read once for both.
+
 After an error or a divergence, the partition leaves the session until the follower lists it again. After records, the
 follower gets no more records of the partition until it lists it again. It may have sent another request before it
 received these records. Its known position is then outdated, and it would get the same records twice.
@@ -34,6 +38,9 @@ long.
 
 HIGH_WATERMARK_DELAY_MS = 100
 
+STEP_MS = 10
+"""How long after a small answer a follower's next request is awaited, and the longest that another one waits for it."""
+
 
 class FetchSessionTimer(PeriodicTimer, frozen=True):
     """A delayed fetch has waited long enough."""
@@ -61,6 +68,7 @@ class FetchSession:
         self.uncounted: set[Partition] = set()  # partitions listed for an epoch that this broker did not lead
         self.delayed: tuple[Address, Fetch] | None = None
         self.timer_set = False  # the timer of the delayed request is set
+        self.in_step_until = -1  # set by a small answer with records
         self.stale_since = 0  # when the first of the outdated high watermarks moved
 
 
@@ -74,8 +82,10 @@ Read = dict[tuple[FetchPartition, int], FetchedPartition | None]
 class FetchSessions:
     """The fetch sessions of this broker as a leader, one per follower."""
 
-    def __init__(self, answerer: Answerer) -> None:
+    def __init__(self, answerer: Answerer, small_answer_bytes: int) -> None:
         self._answerer = answerer
+        self._small_answer_bytes = small_answer_bytes  # after a larger answer, a follower is not in step
+        self._held: dict[int, None] = {}  # followers whose answer waits for the request of another one
         self._sessions: dict[int, FetchSession] = {}
         self.ready_followers: dict[int, None] = {}  # followers with a new request, or with news for their waiting one
         self._hw_timer = False  # whether the timer that sends new high watermarks is running
@@ -90,6 +100,7 @@ class FetchSessions:
         if fetch.sequence == 0:
             session = FetchSession(ctx.random.getrandbits(31) | 1, fetch.broker_epoch)
             self._sessions[fetch.replica] = session
+            self._held.pop(fetch.replica, None)
         elif session is None or session.id != fetch.session or session.broker_epoch != fetch.broker_epoch:
             ctx.send(sender, Fetched(fetch.id, ErrorCode.FETCH_SESSION_ID_NOT_FOUND, 0, 0, []))
             return None
@@ -133,17 +144,34 @@ class FetchSessions:
 
     def flush_replies(self, ctx: Context) -> None:
         """Answer the waiting requests of followers for which something has changed since the last call."""
-        news, self.ready_followers = self.ready_followers, {}
+        news, self.ready_followers = self.ready_followers | self._held, {}
         read: Read = {}
+        now = ctx.now
+        awaited = [other for other in self._sessions.values() if other.delayed is None and now < other.in_step_until]
         for replica in news:
             session = self._sessions.get(replica)
             if session is None or session.delayed is None:
                 continue
-            if session.ready and self._answer(replica, session, ctx, read):
-                continue
+            if session.ready:
+                if awaited and self._holds(replica, session, awaited, ctx):
+                    continue
+                if self._answer(replica, session, ctx, read):
+                    continue
             if not session.timer_set:
                 session.timer_set = True
                 ctx.set_timer(FetchSessionTimer(replica), min(session.delayed[1].max_wait_ms, 1000))
+
+    def _holds(self, replica: int, session: FetchSession, awaited: list[FetchSession], ctx: Context) -> bool:
+        """Decide whether an answer waits for a follower that needs the same records."""
+        if session.in_step_until < 0:
+            return False
+        for other in awaited:
+            if session.ready.keys() <= other.wanted.keys():
+                if replica not in self._held:
+                    self._held[replica], session.timer_set = None, True
+                    ctx.set_timer(FetchSessionTimer(replica), other.in_step_until - ctx.now)
+                return True
+        return False
 
     def hw_moved(self, partition: Partition, ctx: Context) -> None:
         """The high watermark has moved. It is sent with the next records, or a little later."""
@@ -184,6 +212,7 @@ class FetchSessions:
     def forget(self, replica: int) -> None:
         """Remove the session of a follower that has failed or restarted."""
         self._sessions.pop(replica, None)
+        self._held.pop(replica, None)
 
     def _answer(self, replica: int, session: FetchSession, ctx: Context, read: Read, *, anyway: bool = False) -> bool:
         """Answer the delayed request if there is something to report, or `anyway`. Return whether it is answered."""
@@ -231,6 +260,8 @@ class FetchSessions:
                 parts.append(part)
         session.stale = {}
         session.delayed = None
+        self._held.pop(replica, None)
+        session.in_step_until = ctx.now + STEP_MS if 0 < MAX_ANSWER_BYTES - left <= self._small_answer_bytes else -1
         if session.timer_set:
             ctx.cancel_timer(FetchSessionTimer(replica))
         ctx.send(sender, Fetched(fetch.id, _NONE, session.id, fetch.sequence, parts))

@@ -34,6 +34,7 @@ class FollowerFetches:
         advance: Callable[[Replica, Context], None],
         failed: PartitionFailed,
         lag_ms: int,
+        small_answer_bytes: int,
     ) -> None:
         self._replicas = replicas
         self._metadata = metadata
@@ -41,7 +42,7 @@ class FollowerFetches:
         self._advance_hw = advance
         self._on_failure = failed
         self._lag_ms = lag_ms
-        self.sessions = FetchSessions(self._answer)
+        self.sessions = FetchSessions(self._answer, small_answer_bytes)
 
     def on_fetch(self, sender: Address, fetch: Fetch, ctx: Context) -> None:
         """Record the follower's progress. The sessions answer or delay the request at the end of the turn."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from random import Random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -15,7 +16,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Message, Millis, Payload
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.replication import Fetch, Fetched, FetchedPartition, FetchPartition, Synced
-from barnabas.actors.replication.fetch_sessions import FetchSessions, FetchSessionTimer, HighWatermarkTimer
+from barnabas.actors.replication.fetch_sessions import STEP_MS, FetchSessions, FetchSessionTimer, HighWatermarkTimer
 from barnabas.actors.replication.fetcher import Fetcher, FetcherTimer, RestTimer
 from barnabas.actors.replication.follower_role import FollowerRole
 from barnabas.actors.replication.leader_role import Divergence, LeaderRole
@@ -26,6 +27,7 @@ from support.recording import Recording
 
 ROUTE = Address("@2/broker")
 P1 = Partition(P0.topic, 1)
+SMALL = 100
 
 
 class Books:
@@ -46,7 +48,7 @@ class Desk:
     def __init__(self) -> None:
         self.ctx = Recording("b1/broker")
         self.books = Books()
-        self.sessions = FetchSessions(self.books.answer)
+        self.sessions = FetchSessions(self.books.answer, SMALL)
 
     def fetch(
         self,
@@ -298,6 +300,73 @@ def test_a_follower_that_is_gone_is_forgotten() -> None:
     assert not desk.fetch(3, session=session, sequence=2)
 
 
+# --- Followers in step ---
+
+
+class Followers(Desk):
+    """Followers 2 and 3 have got an answer with these records, and more records wait for them."""
+
+    def __init__(self, first: bytes = b"abc", of_third: tuple[Partition, ...] = (P0, P1)) -> None:
+        super().__init__()
+        self.last = {}
+        self.books.news[P0] = good(P0, first)
+        self.ask(2, P0, P1)
+        self.ask(3, *of_third)
+        self.books.news = {P0: good(P0, b"def"), P1: good(P1, b"ghi")}
+
+    def ask(self, follower: int, *wanted: Partition) -> list[int]:
+        """Send the next request of a follower. Return who gets an answer in that turn."""
+        number, session = self.last.get(follower, (0, 0))
+        parts = [FetchPartition(partition, 0, 0, -1, 0, 0) for partition in wanted]
+        fetch = Fetch(100 * follower + number, follower, 5, "d", session, number, 250, parts)
+        self.sessions.request(ROUTE, fetch, self.ctx)
+        self.sessions.flush_replies(self.ctx)
+        return self.answered()
+
+    def answered(self) -> list[int]:
+        answers = {answer.id // 100: (answer.sequence + 1, answer.session) for answer in self.answers()}
+        self.last |= answers
+        return sorted(answers)
+
+
+def test_followers_get_small_answers_together_from_one_read() -> None:
+    desk = Followers()
+    assert desk.ask(2, P0) == []
+    desk.books.asked.clear()
+    assert desk.ask(3, P0) == [2, 3]
+    assert desk.books.asked == [P0] and desk.ctx.timers == {}
+
+
+def test_a_follower_that_does_not_return_delays_one_answer_for_a_moment() -> None:
+    desk = Followers()
+    end = desk.ctx.now + STEP_MS
+    desk.ctx.sleep(3)
+    assert desk.ask(2, P0) == []
+    assert desk.ctx.timers == {FetchSessionTimer(2): end}
+    desk.ctx.sleep(end - desk.ctx.now)
+    desk.sessions.on_timer(2, desk.ctx)
+    assert desk.answered() == [2]
+    assert desk.ask(2, P0) == [2]
+
+
+def test_later_answers_to_another_follower_do_not_extend_the_wait() -> None:
+    desk = Followers()
+    desk.sessions.request(ROUTE, Fetch(400, 4, 5, "d", 0, 0, 250, [FetchPartition(P0, 0, 0, -1, 0, 0)]), desk.ctx)
+    end = desk.ctx.now + STEP_MS
+    desk.ctx.sleep(3)
+    assert desk.ask(2, P0) == [4]
+    desk.ctx.sleep(3)
+    assert desk.ask(3, P1) == [3]  # follower 4 does not copy this partition
+    assert desk.ctx.timers[FetchSessionTimer(2)] == end
+
+
+@pytest.mark.parametrize(
+    "desk", [lambda: Followers(first=bytes(SMALL + 1)), lambda: Followers(of_third=(P0,))], ids=["large", "other"]
+)
+def test_no_answer_waits_after_large_ones_or_for_a_follower_of_other_partitions(desk) -> None:
+    assert desk().ask(2, P0, P1) == [2]
+
+
 # --- Both halves over a bad channel ---
 
 
@@ -310,7 +379,7 @@ class Pair:
         grow(log, words, 0)
         log.assign_epoch(2)
         self.leading = LeaderRole(log, 2, Millis(0))
-        self.sessions = FetchSessions(self._answer)
+        self.sessions = FetchSessions(self._answer, SMALL)
         copy = new_log(MemoryDisk(Random(2)))
         grow(copy, words[: len(words) // 2], 0)
         grow(copy, own, 1)
