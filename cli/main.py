@@ -31,8 +31,8 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "transactions", "schemas",
-    "delete_records", "security", "access", "brokers", "controllers", "reassign", "elections", "events", "health",
-    "explain", "trace", "dashboard", "chaos.command", "verify", "simulate.command", "demo", "learn", "bench",
+    "delete_records", "security", "access", "brokers", "controllers.command", "reassign", "elections", "events",
+    "health", "explain", "trace", "dashboard", "chaos.command", "verify", "simulate.command", "demo", "learn", "bench",
     "completion",
 )  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.

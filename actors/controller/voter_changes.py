@@ -19,7 +19,7 @@ from typing import NamedTuple
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Incarnation, Message, Millis, Timer
 from ..messages.admin import AdminDone, QuorumDescribed, QuorumReplica
-from ..messages.voters import AddVoter, DescribeQuorum, VoterChange
+from ..messages.voters import RECENT_MS, AddVoter, DescribeQuorum, VoterChange
 from ..metadata.image import MetadataImage
 from ..metadata.records import VotersChanged
 from ..quorum.leader_state import LeaderState, Progress
@@ -27,7 +27,6 @@ from ..quorum.voters import ReplicaKey, Voter, VoterSet
 from .admin_requests import AdminRequestRefused, AdminResult, decide_once
 from .write_queue import ControllerResult, Quorum, WriteQueue, WriteRequest
 
-RECENT_MS = 2_000  # an older fetch proves nothing; an idle follower fetches twice a second
 MAX_WAIT_MS = 60_000  # no other change can begin while a request waits
 LATER = ErrorCode.OPERATION_NOT_ATTEMPTED
 

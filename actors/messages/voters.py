@@ -3,6 +3,8 @@
 from ..kernel import Sender
 from .admin import AdminDone, AdminRequest, QuorumDescribed
 
+RECENT_MS = 2_000  # an older fetch proves nothing; an idle follower fetches twice a second
+
 
 class DescribeQuorum(AdminRequest, frozen=True):
     """Asks for the voters and the observers, and how far each has fetched the metadata log."""

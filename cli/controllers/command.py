@@ -3,16 +3,15 @@
 import argparse
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, seconds, whole
+from ..common.arguments import Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, seconds, whole
+from .recovery import run_recover
 
 if TYPE_CHECKING:
-    from ..actors.messages.admin import QuorumDescribed
-    from ..client import Admin
-    from ..cluster.config.settings import NodeConfig
-    from ..cluster.directory.layout import FormattedCluster
-    from ..cluster.launch.quorum_recovery import RecoveryPlan
+    from ...actors.messages.admin import QuorumDescribed
+    from ...client import Admin
+    from ...cluster.config.settings import NodeConfig
+    from ...cluster.directory.layout import FormattedCluster
 
-SILENT_MS = 2_000
 ELSEWHERE = (
     "On another machine, first run `barnabas node CONFIG --id N --format --cluster-id ID --join`, and start the node.\n"
     "You may repeat the command after an interruption."
@@ -79,8 +78,8 @@ def register(commands: Commands) -> None:
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from ..client.internals.quorum_core import observer_in, voter_in
-    from .common.output import as_json, table
+    from ...client.internals.quorum_core import observer_in, voter_in
+    from ..common.output import as_json, table
 
     with admin_of(arguments) as admin:
         quorum = admin.describe_quorum(arguments.timeout)
@@ -100,7 +99,9 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def _rows(quorum: "QuorumDescribed") -> list[dict[str, object]]:
-    recently = max(voter.fetched_at for voter in quorum.voters) - SILENT_MS
+    from ...actors.messages.voters import RECENT_MS
+
+    recently = max(voter.fetched_at for voter in quorum.voters) - RECENT_MS
     return [
         {
             "controller": replica.id,
@@ -115,9 +116,9 @@ def _rows(quorum: "QuorumDescribed") -> list[dict[str, object]]:
 
 
 def run_add(arguments: argparse.Namespace) -> int:
-    from ..client.internals.quorum_core import observer_in, voter_in
-    from ..cluster.directory.discovery import existing
-    from ..cluster.launch.scaling import with_controller
+    from ...client.internals.quorum_core import observer_in, voter_in
+    from ...cluster.directory.discovery import existing
+    from ...cluster.launch.scaling import with_controller
 
     number: int = arguments.controller
     with admin_of(arguments) as admin:
@@ -138,7 +139,7 @@ def run_add(arguments: argparse.Namespace) -> int:
 
 
 def _refuse_foreign_broker(admin: "Admin", formatted: "FormattedCluster", number: int) -> None:
-    from ..cluster.directory.layout import ClusterRefused
+    from ...cluster.directory.layout import ClusterRefused
 
     known = any(node.id == number for node in formatted.config.nodes)
     if not known and any(broker.broker == number for broker in admin.describe_cluster().brokers):
@@ -146,9 +147,9 @@ def _refuse_foreign_broker(admin: "Admin", formatted: "FormattedCluster", number
 
 
 def run_replace(arguments: argparse.Namespace) -> int:
-    from ..actors.messages.voters import AddVoter
-    from ..cluster.launch.readiness import wait_until
-    from ..cluster.launch.scaling import renewed
+    from ...actors.messages.voters import AddVoter
+    from ...cluster.launch.readiness import wait_until
+    from ...cluster.launch.scaling import renewed
 
     number: int = arguments.controller
     with admin_of(arguments) as admin:
@@ -168,8 +169,8 @@ def run_replace(arguments: argparse.Namespace) -> int:
 
 
 def run_remove(arguments: argparse.Namespace) -> int:
-    from ..client.internals.quorum_core import voter_in
-    from ..cluster.launch.scaling import without_controller
+    from ...client.internals.quorum_core import voter_in
+    from ...cluster.launch.scaling import without_controller
 
     number: int = arguments.controller
     with admin_of(arguments) as admin:
@@ -195,9 +196,9 @@ def _before_a_change(
 
     `awaits_level`: the level that `up` wants may be waiting for the very controller that the command starts.
     """
-    from ..actors.messages.voters import AddVoter
-    from ..cluster.directory.discovery import existing
-    from ..cluster.directory.layout import ClusterRefused
+    from ...actors.messages.voters import AddVoter
+    from ...cluster.directory.discovery import existing
+    from ...cluster.directory.layout import ClusterRefused
 
     quorum, level = admin.describe_quorum(arguments.timeout), admin.describe_cluster(arguments.timeout).level
     found = None if elsewhere(arguments) else existing(data_of(arguments))
@@ -209,15 +210,15 @@ def _before_a_change(
 
 
 def _start(formatted: "FormattedCluster", number: int, *, changed: bool) -> None:
-    from ..cluster.directory.process_registry import living
-    from .nodes import restart_in_a_child
+    from ...cluster.directory.process_registry import living
+    from ..nodes import restart_in_a_child
 
     if changed or all(process.node != number for process in living(formatted.directory)):
         restart_in_a_child(formatted.directory, number)
 
 
 def _done(arguments: argparse.Namespace, admin: "Admin", sentence: str) -> None:
-    from .common.output import as_json
+    from ..common.output import as_json
 
     quorum = admin.describe_quorum(arguments.timeout)
     if arguments.json:
@@ -227,63 +228,3 @@ def _done(arguments: argparse.Namespace, admin: "Admin", sentence: str) -> None:
     print(f"{sentence}; the voters are {', '.join(map(str, voters))}")
     if len(voters) % 2 == 0:
         print(f"{len(voters)} voters survive no more failures than {len(voters) - 1}: add or remove one more")
-
-
-def run_recover(arguments: argparse.Namespace) -> int:
-    from ..cluster.directory.discovery import existing
-    from ..cluster.launch.quorum_recovery import plan_recovery, recover
-    from .common.output import as_json
-
-    formatted = existing(data_of(arguments))
-    plan = plan_recovery(formatted)
-    if not arguments.json:
-        print(*_losses(plan), sep="\n", flush=True)
-    if arguments.unsafe:
-        recover(formatted, plan)
-    if arguments.json:
-        as_json(
-            {
-                "recovered": arguments.unsafe,
-                "survivors": [
-                    {"controller": each.node.id, "epoch": each.image.controller_epoch, "log_end": each.image.end}
-                    for each in plan.survivors
-                ],
-                "lost_voters": plan.lost,
-                "topics": sorted(plan.image.topic_ids),
-                "unknown_logs": [*map(str, plan.unknown_logs)],
-                "without_replica": plan.without_replica,
-            }
-        )
-    elif arguments.unsafe:
-        print("recovered: start the nodes, then let the other controllers vote with `barnabas controller add`")
-        print("a partition gets a leader when all its brokers run again, with their logs or with empty disks")
-    else:
-        print("nothing was changed: to go on, add --unsafe on the machine with the highest epoch, then offset")
-    return 0 if arguments.unsafe else 1
-
-
-def _losses(plan: "RecoveryPlan") -> list[str]:
-    from ..actors.messages.voters import AddVoter
-
-    lines = [
-        f"controller {each.node.id} has the metadata up to epoch {each.image.controller_epoch}, offset {each.image.end}"
-        for each in plan.survivors
-    ]
-    lines.append(f"topics in it: {', '.join(sorted(plan.image.topic_ids)) or 'none'}")
-    if plan.lost:
-        lines.append(
-            f"voters that lose their votes: {', '.join(map(str, plan.lost))}; never start them with their old data"
-        )
-    lines += [
-        "this may be lost:",
-        "  later changes of topics, partitions, configs, users, ACLs and quotas; deleted ones return",
-        "  acknowledged records that the replicas which return do not have",
-        *(f"  all records of {name}, which has no replica left" for name in plan.without_replica),
-        *(
-            f"  {log}, which the metadata does not know: its broker renames it, and keeps it"
-            for log in plan.unknown_logs
-        ),
-    ]
-    if plan.image.level < AddVoter.since_level:
-        lines.append(f"  the way back to an earlier release: the cluster gets level {AddVoter.since_level}")
-    return lines
