@@ -321,7 +321,7 @@ def run_transaction(arguments: argparse.Namespace) -> int:
 
 def run_secure(arguments: argparse.Namespace) -> int:
     need_confluent_kafka()
-    from ..bench.secure import run
+    from ..bench.features.secure import run
 
     return run(arguments)
 
@@ -336,7 +336,7 @@ def need_confluent_kafka() -> None:
 
 
 def run_metrics(arguments: argparse.Namespace) -> int:
-    from ..bench.metrics import run
+    from ..bench.features.metrics import run
 
     return run(arguments)
 
@@ -378,6 +378,6 @@ def run_moves(arguments: argparse.Namespace) -> int:
 
 
 def run_registry(arguments: argparse.Namespace) -> int:
-    from ..bench.registry import run
+    from ..bench.features.registry import run
 
     return run(arguments)

@@ -346,6 +346,6 @@ def test_a_container_keeps_its_schemas_in_the_volume_of_its_broker_and_its_nodes
 
 @pytest.mark.long
 def test_the_benchmark_finds_every_schema_that_it_wrote(command, monkeypatch):
-    monkeypatch.setattr("barnabas.bench.registry.Cluster", partial(Cluster, 1))
+    monkeypatch.setattr("barnabas.bench.features.registry.Cluster", partial(Cluster, 1))
     report = json.loads(command("bench", "registry", "--schemas", 20, "--seconds", 0.2, "--times", 1, "--json"))
     assert min(report["by_id"]["per_s"], report["by_schema"]["per_s"]) > 0

@@ -13,10 +13,10 @@ from itertools import count
 import msgspec
 import psutil  # type: ignore[import-untyped]
 
-from ..client.errors import BarnabasError
-from ..cluster import Cluster
-from ..transport.endpoints import host_and_port
-from .machine import Machine, cpu_seconds, machine, print_json
+from ...client.errors import BarnabasError
+from ...cluster import Cluster
+from ...transport.endpoints import host_and_port
+from ..machine import Machine, cpu_seconds, machine, print_json
 
 CONNECTIONS = 4
 STRIDE = 7_919  # a prime, so that the look-ups visit all schemas

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import msgspec
 
-from ..client import acls_for
-from ..client.errors import BarnabasError
-from ..cluster import Cluster
-from ..cluster.launch.supervisor import stop
-from .kafka_clients import TOPIC, UNPAUSED, KafkaLoad, consume_all, produce_for
-from .machine import Machine, machine, print_json, processes
-from .start import barnabas
+from ...client import acls_for
+from ...client.errors import BarnabasError
+from ...cluster import Cluster
+from ...cluster.launch.supervisor import stop
+from ..kafka_clients import TOPIC, UNPAUSED, KafkaLoad, consume_all, produce_for
+from ..machine import Machine, machine, print_json, processes
+from ..start import barnabas
 
 KINDS = ("open", "secure")
 USER = "bench"

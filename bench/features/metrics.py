@@ -15,8 +15,8 @@ from http.client import HTTPConnection
 import msgspec
 import psutil  # type: ignore[import-untyped]
 
-from ..cluster import Cluster
-from .machine import Machine, machine, print_json
+from ...cluster import Cluster
+from ..machine import Machine, machine, print_json
 
 PROBED_SCRAPES = 50
 

@@ -1,0 +1,1 @@
+"""Measures what optional features cost: metrics, the schema registry and security."""
