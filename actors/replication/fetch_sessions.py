@@ -7,7 +7,8 @@ trip per partition. A new high watermark alone is sent with the next records, or
 
 Under many small writes the followers are answered in step. A follower's answer waits up to 10 ms for the next request
 of another one that copies the same partitions, because nothing can be committed without that one anyway. The answers
-are then fewer and larger, and the log is read once for both.
+are then fewer and larger, and the log is read once for both. No answer waits for a follower that needed longer the last
+time. Two such followers would wait for each other in turn, and never meet.
 
 After an error or a divergence, the partition leaves the session until the follower lists it again. After records, the
 follower gets no more records of the partition until it lists it again. It may have sent another request before it
@@ -69,6 +70,7 @@ class FetchSession:
         self.delayed: tuple[Address, Fetch] | None = None
         self.timer_set = False  # the timer of the delayed request is set
         self.in_step_until = -1  # set by a small answer with records
+        self.late = False  # the request after the last small answer came too late for a step
         self.stale_since = 0  # when the first of the outdated high watermarks moved
 
 
@@ -110,6 +112,8 @@ class FetchSessions:
         if session.delayed is not None:
             # The follower has sent another request without waiting for the answer.
             self._answer(fetch.replica, session, ctx, {}, anyway=True)
+        elif session.in_step_until >= 0:
+            session.late = ctx.now >= session.in_step_until
         session.sequence = fetch.sequence + 1
         session.last_id = fetch.id
         session.delayed, session.timer_set = (sender, fetch), False
@@ -166,7 +170,7 @@ class FetchSessions:
         if session.in_step_until < 0:
             return False
         for other in awaited:
-            if session.ready.keys() <= other.wanted.keys():
+            if not other.late and session.ready.keys() <= other.wanted.keys():
                 if replica not in self._held:
                     self._held[replica], session.timer_set = None, True
                     ctx.set_timer(FetchSessionTimer(replica), other.in_step_until - ctx.now)

@@ -349,6 +349,17 @@ def test_a_follower_that_does_not_return_delays_one_answer_for_a_moment() -> Non
     assert desk.ask(2, P0) == [2]
 
 
+def test_a_follower_that_came_too_late_is_not_awaited_until_it_is_in_time_again() -> None:
+    """Two slow followers would otherwise wait for each other in turn, and never meet."""
+    desk = Followers()
+    desk.ctx.sleep(STEP_MS + 2)
+    assert desk.ask(2, P0) == [2]
+    desk.ctx.sleep(5)
+    assert desk.ask(3, P0) == [3]
+    assert desk.ask(2, P0) == [2]
+    assert desk.ask(3, P0) == []
+
+
 def test_later_answers_to_another_follower_do_not_extend_the_wait() -> None:
     desk = Followers()
     desk.sessions.request(ROUTE, Fetch(400, 4, 5, "d", 0, 0, 250, [FetchPartition(P0, 0, 0, -1, 0, 0)]), desk.ctx)
