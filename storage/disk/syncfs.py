@@ -139,6 +139,8 @@ class FileSystemSync:
         """Sync the files in another way, and measure how long it takes."""
         began = self._clock()
         sync()
+        if files <= FEW:  # they share one commit of the journal, so their time says little about many files
+            return
         took = (self._clock() - began) / files
         self._seconds_per_file = (
             self._seconds_per_file + (took - self._seconds_per_file) / 4 if self._seconds_per_file else took

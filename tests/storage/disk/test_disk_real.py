@@ -376,6 +376,26 @@ def test_but_where_files_take_longer_one_by_one_it_is_repeated_all_the_same(tmp_
 
 
 @needs_syncfs
+def test_the_time_for_two_files_does_not_bring_a_slow_call_back_for_a_hundred(tmp_path: Path) -> None:
+    """Files that are synced together share a commit of the journal, so each of two seems slow."""
+    now = 0.0
+    disk, system = whole_disk(tmp_path, lambda: now)
+
+    def take(seconds: float) -> None:
+        nonlocal now
+        now += seconds
+
+    system.on_whole_sync, system.on_each = lambda: take(0.2), lambda: take(0.005)
+    touch(disk, 100)
+    flush(disk)
+    for files in (2, 2, 2, 2, 100):
+        touch(disk, files)
+        flush(disk)
+    assert system.whole_syncs == 1
+    disk.close()
+
+
+@needs_syncfs
 def test_two_files_are_flushed_by_one_call_while_very_little_is_unwritten(tmp_path: Path) -> None:
     now = 0.0
     disk, system = whole_disk(tmp_path, lambda: now)
