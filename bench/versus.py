@@ -131,7 +131,9 @@ def measure(
 ) -> VersusReport:
     """Measure both systems, or Barnabas alone where Apache Kafka cannot run."""
     with ExitStack() as running:
-        comparison = Comparison(running, warm_up_s, partial(_all_traffic, seconds), durabilities)
+        # The JVM must also compile its code for idempotent producers, which no shape of traffic has.
+        warming = _TRAFFIC if only_traffic else [*_TRAFFIC, _small_records]
+        comparison = Comparison(running, warm_up_s, partial(_load, warming, seconds), durabilities)
         note = comparison.note
         for programs in comparison.turns(rounds):
             _take_turns(comparison, programs, _TRAFFIC, seconds)
@@ -225,9 +227,9 @@ def _kafka(running: ExitStack, durabilities: Sequence[str]) -> _System:
     return _System(time.monotonic() - began, columns)
 
 
-def _all_traffic(seconds: float, program: Program) -> Figures:
+def _load(measurements: Sequence[Measurement], seconds: float, program: Program) -> Figures:
     figures = _consume_events({"": program}, seconds)[""]
-    for measurement in _TRAFFIC:
+    for measurement in measurements:
         figures |= measurement(program, seconds)
     return figures
 

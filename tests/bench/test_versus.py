@@ -1,7 +1,7 @@
 """The comparison with Apache Kafka also runs on a machine without Java."""
 
 import json
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -68,6 +68,21 @@ def test_the_warm_up_ends_after_three_rounds_in_which_no_rate_gains():
     costs = iter(range(1, 99))
     versus.warm_up(lambda: {"a, records/s": small.pop(0), "b, records/s": large.pop(0), "CPU s": next(costs)}, None)
     assert small == large == [99]
+
+
+@pytest.mark.parametrize("only_traffic", [False, True])
+def test_the_warm_up_has_an_idempotent_producer_if_the_measurement_has_one(monkeypatch, only_traffic):
+    moved = SimpleNamespace(records_per_s=1, broker_cpu_s_per_million=1)
+    program = SimpleNamespace(
+        produce=lambda *_: moved, traffic=lambda *_: moved, backlog=lambda *_, **__: nullcontext(lambda: moved)
+    )
+
+    def comparison(running, warm_up_s, load, durabilities):
+        return SimpleNamespace(note=None, turns=lambda _: (), systems=(), report=lambda _: load(program))
+
+    monkeypatch.setattr(versus, "Comparison", comparison)
+    warmed = versus.measure(1, 0.001, None, only_traffic=only_traffic)
+    assert ("produce 100 B, records/s" in warmed) != only_traffic
 
 
 def test_the_events_are_json_of_every_length_from_80_to_145_bytes():
