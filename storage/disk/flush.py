@@ -33,7 +33,7 @@ from queue import SimpleQueue
 from .full_sync import full_sync
 from .interface import Buffer, Generation, StorageError
 from .path_tree import PathTree
-from .syncfs import FileSystemSync, syncfs, syncfs_suffices, unwritten_bytes
+from .syncfs import FEW, FileSystemSync, syncfs, syncfs_suffices, unwritten_bytes
 from .unsynced import ancestors, moved
 
 OUT_OF_DESCRIPTORS = {errno.EMFILE, errno.ENFILE}
@@ -232,7 +232,10 @@ class RealFlush:
             self._each(self._sync_content, [*self._files, *self.replaces])
             for pending in self.replaces:
                 self._put_in_place(pending)
-            self._each(self._sync_directory, self._directories)
+            if 1 < len(self._directories) <= FEW:  # one call for all would not notice a missing directory
+                self._threads.each(self._sync_directory, self._directories)
+            else:
+                self._each(self._sync_directory, self._directories)
         except OSError as error:
             raise StorageError(f"flush: {error.strerror or error}") from error
         finally:

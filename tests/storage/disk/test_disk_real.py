@@ -402,15 +402,16 @@ def test_two_files_are_flushed_by_one_call_while_very_little_is_unwritten(tmp_pa
     system.unwritten = VERY_LITTLE
     touch(disk, 2)
     flush(disk)
-    assert (system.whole_syncs, system.synced) == (2, [])  # the files, and their directories
+    assert (system.whole_syncs, set(system.synced)) == (1, {inode(tmp_path / "data"), inode(tmp_path / "data/d")})
+    system.synced.clear()
     touch(disk, 1)
     flush(disk)
-    assert (system.whole_syncs, system.synced) == (2, [inode(tmp_path / "data/d/0")])
+    assert (system.whole_syncs, system.synced) == (1, [inode(tmp_path / "data/d/0")])
     system.unwritten, now = VERY_LITTLE + 1, LOOK_SECONDS
     system.synced.clear()
     touch(disk, 2)
     flush(disk)  # it expected one call, so it got no descriptors
-    assert (system.whole_syncs, set(system.synced)) == (2, {inode(tmp_path / f"data/d/{index}") for index in (0, 1)})
+    assert (system.whole_syncs, set(system.synced)) == (1, {inode(tmp_path / f"data/d/{index}") for index in (0, 1)})
     disk.close()
 
 
