@@ -86,12 +86,13 @@ class FileReader:
 class OpenFile:
     """An open descriptor and the size of its file. Only this process changes the size."""
 
-    __slots__ = ("fd", "linked", "size")
+    __slots__ = ("device", "fd", "linked", "size")
 
     def __init__(self, fd: int) -> None:
         self.fd = fd
         status = os.fstat(fd)
         self.size = status.st_size
+        self.device = status.st_dev
         self.linked = status.st_nlink > 1  # the file has another name, for example in a snapshot
 
 
@@ -104,6 +105,7 @@ class OpenFiles:
         self._root = root
         self._dirty = dirty
         self._files: OrderedDict[str, OpenFile] = OrderedDict()
+        self.devices: set[int] = set()  # the file systems of all files that were ever open
         self._tree = PathTree()  # the same paths, to find all files of a directory
 
     def get(self, path: str) -> OpenFile | None:
@@ -126,6 +128,7 @@ class OpenFiles:
         flags |= os.O_RDWR | os.O_APPEND | os.O_CLOEXEC
         file = self._files[path] = OpenFile(self.descriptor(path, flags))
         self._tree.add(path)
+        self.devices.add(file.device)
         return file
 
     def descriptor(self, path: str, flags: int) -> int:

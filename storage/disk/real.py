@@ -288,6 +288,7 @@ class RealDisk(FileReader):
         assert self._flush is None, "one flush at a time"
         self._working("flush")
         paths, directories = self._unsynced.drain()
+        self._file_system_sync.must_cover(self._open.devices)
         files = [FlushTarget(path) for path in paths]
         # The flush opens the other files itself, one at a time. One call for the whole file system needs none.
         duplicates = 0 if len(files) > 1 and self._file_system_sync.in_use else self._open.limit // 2 or 1

@@ -105,12 +105,18 @@ class FileSystemSync:
         self._unwritten = unwritten
         self._clock = clock
         self._fd = -1 if sync is None else os.open(root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        self._covered = set() if sync is None else {os.fstat(self._fd).st_dev}
         self._not_before = float("-inf")
         self._slow = 0.0  # the duration of the last slow call
         self._seconds_per_file = 0.0  # the average seconds per file when many are synced one by one; 0: unknown
         self._looked_at = float("-inf")  # the time of the last look at the unwritten bytes
         self._unwritten_then = 0
         self.in_use = False  # `usable` has said yes the last time
+
+    def must_cover(self, devices: set[int]) -> None:
+        """Give up the call for ever if a link or a mount leads to another file system. No flush may be running."""
+        if not devices <= self._covered:
+            self.close()
 
     def usable(self, files: int) -> bool:
         """Whether one `sync` is the better choice now than syncing this number of files one by one."""

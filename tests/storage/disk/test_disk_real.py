@@ -416,6 +416,20 @@ def test_two_files_are_flushed_by_one_call_while_very_little_is_unwritten(tmp_pa
 
 
 @needs_syncfs
+def test_files_on_another_file_system_are_flushed_by_themselves(tmp_path: Path) -> None:
+    if not os.access("/dev/shm", os.W_OK) or os.stat("/dev/shm").st_dev == tmp_path.stat().st_dev:
+        pytest.skip("needs /dev/shm as a second file system")
+    disk, system = whole_disk(tmp_path)
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as elsewhere:
+        (tmp_path / "data/d").symlink_to(elsewhere)
+        touch(disk, 20)
+        flush(disk)
+        assert system.whole_syncs == 0
+        assert {inode(tmp_path / f"data/d/{index}") for index in range(20)} <= set(system.synced)
+    disk.close()
+
+
+@needs_syncfs
 def test_what_others_have_not_written_yet_is_not_waited_for(tmp_path: Path) -> None:
     now = 0.0
     disk, system = whole_disk(tmp_path, lambda: now)
