@@ -124,6 +124,7 @@ class Recovered(msgspec.Struct, frozen=True):
     purged: int = -1
     topic_id: str | None = None  # from `partition.metadata`; None if the file is missing or damaged
     last_epoch: int = -1  # the leader epoch at the log end, also if all records were deleted; -1: unknown
+    dropped_epoch: bool = False  # the epoch checkpoint has a newer epoch than `epochs`
 
 
 class RecoverLog(msgspec.Struct, frozen=True):
@@ -238,6 +239,7 @@ class _Recovery:
             purged=self.purged,
             topic_id=topic_id_in(self.reader, self.directory),
             last_epoch=self._emptied_in() if start == self.end else self.epochs.latest,
+            dropped_epoch=bool(self.stored) and self.stored[-1].epoch > self.epochs.latest,
         )
 
     def _emptied_in(self) -> int:

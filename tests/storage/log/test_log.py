@@ -399,6 +399,23 @@ def test_a_clean_stop_needs_no_scan() -> None:
     assert not disk.dirty()
 
 
+def test_an_epoch_without_records_does_not_outlive_a_clean_stop_and_later_records_of_the_epoch_before() -> None:
+    (disk, log), (_, leader) = fresh(), fresh()
+    for each in (log, leader, leader):
+        each.append(batch(2), 0, 0)
+    log.assign_epoch(1)
+    log.close_clean()
+    log.flushed_with(disk.flush_lazy())
+    flush(disk, log)
+    disk.crash()
+    log = reopen(disk, 2, clean=True)
+    assert not disk.dirty()
+    log.append_replica(leader.read(2, 999, limit=4))
+    flush(disk, log)
+    disk.crash()
+    assert reopen(disk, 4).epochs.entries == leader.epochs.entries
+
+
 class Model:
     """The expected content of the log: its batches, and how much of it is durable."""
 
