@@ -16,7 +16,7 @@ BUILD = "import sys; from setuptools import build_meta; build_meta.build_wheel(s
 
 @pytest.fixture
 def copy(tmp_path: Path) -> Path:
-    """What a build needs, in a folder whose name is not a module's, with text files in place of links."""
+    """Copy the files for a build into a folder whose name is no module name. Text files replace the links."""
     made = tmp_path / "barnabas-main"
     made.mkdir()
     for path in ROOT.iterdir():
