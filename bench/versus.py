@@ -4,7 +4,7 @@ Both clusters have three brokers and run for the whole time. They take turns at 
 the machine's speed affects both, and each goes first in every second round. Start, memory and failover are measured
 once for each cluster.
 
-A JVM gets faster for minutes, and a cold one can halve Kafka's figures. So Kafka gets load until it gains no more.
+A JVM gets faster for minutes, so Kafka gets load until it gains no more.
 
 The consumer reads the same number of records from both clusters. Its own thread limits it, so the machine's speed at
 that moment matters more than the brokers do. For this reason the clusters take turns several times in each round.

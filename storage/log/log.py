@@ -118,9 +118,6 @@ class Log(SegmentChain):
         # (generation, the value of `_safe_end` after its flush).
         self._unsynced: deque[tuple[Generation, int]] = deque()
         self._reset_generation: Generation | None = None  # the generation of a reset that is not durable yet
-        # After a clean start, the checkpoint may still name an epoch without records. It must go before records of an
-        # older epoch take its offsets: they would look damaged at the next recovery.
-        self._outdated_epochs = recovered.clean and recovered.dropped_epoch
         self._purged_after_reset = -1  # the value of `purged` once that reset is durable
 
     @classmethod
@@ -324,10 +321,9 @@ class Log(SegmentChain):
         if not headers:
             raise InvalidBatch("too_short", "there is no batch to append")
         epochs = self.epochs
-        if self._outdated_epochs or not headers[0].leader_epoch == headers[-1].leader_epoch == epochs.latest:
+        if self.epochs_outdated or not headers[0].leader_epoch == headers[-1].leader_epoch == epochs.latest:
             epochs = self._epochs_with(headers)
             self.write_epochs(epochs)
-            self._outdated_epochs = False
         appended = self._write(data, headers, headers[-1].max_timestamp, markers)
         if len(data) > FOLLOWER_CACHE_BYTES:
             self.tail.clear()

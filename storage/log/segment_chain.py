@@ -28,6 +28,9 @@ class SegmentChain:
         self.end = recovered.end
         self.purged = recovered.purged  # tombstones below this offset may have been removed; -1: the log has no gaps
         self.epochs = LeaderEpochCache(recovered.epochs)
+        # The checkpoint still names an epoch without records. It must go before records of an older epoch take its
+        # offsets: they would look damaged at the next recovery.
+        self.epochs_outdated = recovered.dropped_epoch
         self.aborts = recovered.aborts
         self.segments: list[Segment] = list(recovered.segments)
         self.bases = [segment.base for segment in self.segments]
@@ -48,7 +51,9 @@ class SegmentChain:
             self.purged = purged
 
     def write_epochs(self, epochs: LeaderEpochCache) -> Generation:
-        return self.disk.replace(f"{self.directory}/{EPOCH_CHECKPOINT}", epochs.encode())
+        generation = self.disk.replace(f"{self.directory}/{EPOCH_CHECKPOINT}", epochs.encode())
+        self.epochs_outdated = False
+        return generation
 
     def save_aborts(self) -> None:
         """Write the index of aborts, as each new producer snapshot requires. May raise DiskFull."""
