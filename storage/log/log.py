@@ -324,6 +324,7 @@ class Log(SegmentChain):
         if self.epochs_outdated or not headers[0].leader_epoch == headers[-1].leader_epoch == epochs.latest:
             epochs = self._epochs_with(headers)
             self.write_epochs(epochs)
+            self.epochs_outdated = True  # it stays so if the disk has no room for the records
         appended = self._write(data, headers, headers[-1].max_timestamp, markers)
         if len(data) > FOLLOWER_CACHE_BYTES:
             self.tail.clear()
@@ -333,7 +334,7 @@ class Log(SegmentChain):
                 end = position + 12 + header.length
                 self.tail.add(header.base_offset, header.base_offset + header.last_offset_delta, content[position:end])
                 position = end
-        self.epochs = epochs
+        self.epochs, self.epochs_outdated = epochs, False
         return appended
 
     def _epochs_with(self, headers: list[BatchHeader]) -> LeaderEpochCache:

@@ -416,6 +416,21 @@ def test_an_epoch_without_records_does_not_outlive_a_clean_stop_and_later_record
     assert reopen(disk, 4).epochs.entries == leader.epochs.entries
 
 
+def test_the_epoch_of_records_that_found_no_room_does_not_outlive_later_records_of_the_epoch_before() -> None:
+    (disk, log), (_, deposed), (_, leader) = fresh(), fresh(), fresh()
+    for each in (log, deposed, leader, leader):
+        each.append(batch(2), 0, 0)
+    deposed.append(batch(2), 1, 0)
+    disk.full = disk.usage() + 30  # room for the checkpoint, but not for the batch
+    with pytest.raises(DiskFull):
+        log.append_replica(deposed.read(2, 999, limit=4))
+    disk.full = None
+    log.append_replica(leader.read(2, 999, limit=4))
+    flush(disk, log)
+    disk.crash()
+    assert reopen(disk, 4).epochs.entries == leader.epochs.entries
+
+
 class Model:
     """The expected content of the log: its batches, and how much of it is durable."""
 
