@@ -6,10 +6,10 @@ number of threads. Measured on ext4 with 100 files of 1.5 KB each: 18 ms one aft
 
 The call has two limits:
 
-- It must guarantee as much as fdatasync of every file and fsync of every directory. That holds on Linux from 5.8 on,
-  the first version that reports pages that could not be written, and on file systems that commit all of their metadata
-  with this call. The kernel reports an error once per open descriptor. So this module opens its descriptor before the
-  first write and keeps it.
+- It must guarantee as much as fdatasync of every file and fsync of every directory. That holds on file systems that
+  commit all of their metadata with this call, and on Linux from 5.17 on. Older kernels may report success although that
+  commit has failed. The kernel reports an error once per open descriptor. So this module opens its descriptor before
+  the first write and keeps it.
 - It also writes, and waits for, the data of other programs on the same file system, and of topics with durability "os".
   So it is not used while the machine has much unwritten data, and for few files only while it has very little. After a
   slow call, the next one has to wait a hundred times as long as the call took. The exception is a disk that is slow for
@@ -56,7 +56,7 @@ def _syncfs() -> Callable[[int], int]:
 
 def syncfs_suffices(root: str) -> bool:
     """Whether `syncfs` guarantees as much here as fsync of every file and directory."""
-    return sys.platform == "linux" and _release() >= (5, 8) and _file_system(root) in FILE_SYSTEMS
+    return sys.platform == "linux" and _release() >= (5, 17) and _file_system(root) in FILE_SYSTEMS
 
 
 def _release() -> tuple[int, ...]:

@@ -17,6 +17,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -266,8 +267,18 @@ def test_files_closed_for_want_of_descriptors_are_synced_all_the_same(tmp_path: 
 
 
 needs_syncfs = pytest.mark.skipif(
-    not syncfs_suffices(tempfile.gettempdir()), reason="needs Linux 5.8 and a directory on ext4, xfs or btrfs"
+    not syncfs_suffices(tempfile.gettempdir()), reason="needs Linux 5.17 and a directory on ext4, xfs or btrfs"
 )
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has syncfs")
+@pytest.mark.parametrize(
+    ("release", "trusted"), [("5.8.0", False), ("5.16.20", False), ("5.17.0", True), ("6.1.0-9", True)]
+)
+def test_syncfs_is_not_used_on_a_kernel_that_may_hide_its_errors(monkeypatch, release, trusted) -> None:
+    monkeypatch.setattr(os, "uname", lambda: SimpleNamespace(release=release))
+    monkeypatch.setattr("barnabas.storage.disk.syncfs._file_system", lambda _: "ext4")
+    assert syncfs_suffices("/") is trusted
 
 
 def whole_disk(tmp_path: Path, clock: Callable[[], float] = lambda: 0.0) -> tuple[RealDisk, Broken]:
