@@ -22,6 +22,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from ..cluster import Cluster
+from ..storage.records import compiled
 from .apache_kafka import ApacheKafka, KafkaUnavailable, class_path
 from .machine import Machine, Moved, machine, print_json
 from .traffic import SHAPES, Shape
@@ -56,6 +57,7 @@ class VersusReport(msgspec.Struct, frozen=True):
     medians: dict[str, dict[str, float]]
     ratios: Rounds  # each value of Barnabas, divided by Kafka's of the same round
     warm_up_s: float = 0  # how long Apache Kafka had load before the first round
+    compiled: bool = False  # Barnabas used its optional C extension
 
 
 class _System(NamedTuple):
@@ -104,7 +106,9 @@ class Comparison:
             for figure, columns in self._figures.items()
         }
         figures = self._figures
-        return VersusReport(self._machine, seconds, self._skipped, figures, medians, ratios(figures), self._warm_up_s)
+        return VersusReport(
+            self._machine, seconds, self._skipped, figures, medians, ratios(figures), self._warm_up_s, compiled.IN_USE
+        )
 
 
 def warm_up(load: Callable[[], Figures], seconds: float | None) -> float:
@@ -292,4 +296,5 @@ def show(report: VersusReport, *, as_json: bool) -> None:
         print("Barnabas divided by Kafka in the same round: median (lowest to highest)")
         for figure, by_column in report.ratios.items():
             print(figure.ljust(width), *(f"  {column} {_spread(values)}" for column, values in by_column.items()))
+    print(f"Barnabas ran {'with' if report.compiled else 'without'} its C extension.")
     print(report.machine.sentence())

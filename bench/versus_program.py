@@ -2,6 +2,9 @@
 
 Outside the shapes of `traffic`, the producer is idempotent. The consumer has `fetch.queue.backoff.ms=10`. All other
 options have their defaults. Each measurement has a new topic with three replicas, which is deleted afterwards.
+
+Shapes and latencies are measured twice with the same topic and producers, and only the second result counts. Even a
+warm Apache Kafka is slower in the first seconds of a new load.
 """
 
 import os
@@ -47,14 +50,16 @@ class Program:
     def traffic(self, shape: Shape, seconds: float) -> Moved:
         """Write events of this shape as fast as possible."""
         with self._topic(shape.partitions) as topic:
-            return self._fill_with_events(topic, shape, seconds)
+            producers = self._event_producers(topic, shape)
+            self._send_events(producers, topic, shape, seconds)
+            return self._send_events(producers, topic, shape, seconds)
 
     @contextmanager
     def backlog(self, records: int, *, of_events: bool = False) -> Iterator[Callable[[], Moved]]:
         """Fill a topic with events, or records of 100 B. Yield a function that reads them with a new consumer."""
         with self._topic() as topic:
             if of_events:
-                self._fill_with_events(topic, JSON, TIMEOUT_S, records)
+                self._send_events(self._event_producers(topic, JSON), topic, JSON, TIMEOUT_S, records)
             else:
                 self._fill(topic, 100, TIMEOUT_S, records)
             yield partial(consume_all, self._bootstrap, topic, PARTITIONS, self._brokers, UNPAUSED)
@@ -66,14 +71,18 @@ class Program:
         self._flush(producer)
         return produced
 
-    def _fill_with_events(self, topic: str, shape: Shape, seconds: float, most: int = sys.maxsize) -> Moved:
+    def _event_producers(self, topic: str, shape: Shape) -> list[Producer]:
         settings: Settings = {"enable.idempotence": False, "compression.type": shape.compression}
         if shape.waiting_producers:
             settings["linger.ms"] = 0
-        producers = [
+        return [
             self._producer(topic, shape.partitions, settings, only_errors=not shape.waiting_producers)
             for _ in range(shape.waiting_producers or 1)
         ]
+
+    def _send_events(
+        self, producers: list[Producer], topic: str, shape: Shape, seconds: float, most: int = sys.maxsize
+    ) -> Moved:
         records, meter = cycle(events()), Meter(self._brokers)
         if shape.waiting_producers:
             sent = send_singly(producers, topic, seconds)
@@ -85,27 +94,31 @@ class Program:
 
     def latency(self, rate: int, seconds: float) -> Quantiles:
         """Write at a fixed rate. Each latency counts from the time when its record was due, as in `latency`."""
+        with self._topic() as topic:
+            producer = self._producer(topic)
+            self._send_at_rate(producer, topic, rate, seconds)
+            return self._send_at_rate(producer, topic, rate, seconds)
+
+    def _send_at_rate(self, producer: Producer, topic: str, rate: int, seconds: float) -> Quantiles:
         times: list[float] = []
 
         def timed(due: float, error: object, message: object) -> None:
             times.append(time.monotonic() - due)
             self._delivered(error, message)
 
-        with self._topic() as topic:
-            producer, value = self._producer(topic), bytes(100)
-            began, sent = time.monotonic(), 0
-            while sent < rate * seconds:
-                due = began + sent / rate
-                if due > time.monotonic():
-                    producer.poll(TICK_S)
-                    continue
-                try:
-                    producer.produce(topic, value, on_delivery=self._delivered if sent % EVERY else partial(timed, due))
-                except BufferError:
-                    producer.poll(TICK_S)
-                else:
-                    sent += 1
-            self._flush(producer)
+        value, began, sent = bytes(100), time.monotonic(), 0
+        while sent < rate * seconds:
+            due = began + sent / rate
+            if due > time.monotonic():
+                producer.poll(TICK_S)
+                continue
+            try:
+                producer.produce(topic, value, on_delivery=self._delivered if sent % EVERY else partial(timed, due))
+            except BufferError:
+                producer.poll(TICK_S)
+            else:
+                sent += 1
+        self._flush(producer)
         return Quantiles(times)
 
     def small_transactions(self, seconds: float) -> tuple[Quantiles, Quantiles]:

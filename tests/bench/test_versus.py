@@ -6,8 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.bench import traffic, versus
+from barnabas.bench import traffic, versus, versus_program
 from barnabas.cli import main
+from barnabas.storage.records import compiled
 
 
 @pytest.mark.long
@@ -16,6 +17,7 @@ def test_without_java_barnabas_is_measured_alone(tmp_path, monkeypatch, capsys):
     assert main.main(["bench", "versus", "--rounds", "1", "--seconds", "0.05", "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
     assert "no `java`" in report["kafka_skipped"]
+    assert report["compiled"] is compiled.IN_USE
     medians = report["medians"]
     assert list(medians["produce 100 B, records/s"]) == ["Barnabas os", "Barnabas fsync"]
     assert list(medians["kill -9 to the next acknowledgement, s"]) == ["Barnabas os"]
@@ -83,6 +85,15 @@ def test_the_warm_up_has_an_idempotent_producer_if_the_measurement_has_one(monke
     monkeypatch.setattr(versus, "Comparison", comparison)
     warmed = versus.measure(1, 0.001, None, only_traffic=only_traffic)
     assert ("produce 100 B, records/s" in warmed) != only_traffic
+
+
+def test_the_first_seconds_of_a_shape_do_not_count(monkeypatch):
+    sent = iter([1, 1_000])
+    monkeypatch.setattr(versus_program, "send_records", lambda *_: next(sent))
+    program = versus_program.Program("", {}, {})
+    program._topic = lambda _: nullcontext("topic")
+    program._producer = lambda *_, **__: SimpleNamespace(flush=lambda _: 0)
+    assert program.traffic(traffic.JSON, 1).records == 1_000
 
 
 def test_the_events_are_json_of_every_length_from_80_to_145_bytes():
