@@ -108,7 +108,8 @@ class ApacheKafka:
                 arguments = ["kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", f"{node}.properties"]
                 arguments += ["--standalone"] if self._standalone else []
                 _run([*java, "-XX:TieredStopAtLevel=1", *arguments], root)
-            self._server = [*java, f"-Xms{self._heap}", f"-Xmx{self._heap}", *JVM_OPTIONS, "kafka.Kafka"]
+            temporary = f"-Djava.io.tmpdir={root.resolve()}"  # a killed JVM leaves the codecs that it has unpacked
+            self._server = [*java, f"-Xms{self._heap}", f"-Xmx{self._heap}", temporary, *JVM_OPTIONS, "kafka.Kafka"]
             self._root = root
             for node in self._ids:
                 self._start(node, cleanup)

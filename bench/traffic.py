@@ -1,6 +1,6 @@
 """The shapes of traffic that `bench versus` measures: JSON events of varying length, as applications write them.
 
-Records of equal length would flatter Barnabas. The events are made beforehand, so that the client costs little.
+The events are made beforehand, so that the client costs little.
 """
 
 import json

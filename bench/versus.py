@@ -88,11 +88,14 @@ class Comparison:
         except KafkaUnavailable as reason:
             self._skipped = str(reason)
         else:
+            advice = "this takes minutes" if warm_up_s is None else "it may stay cold, which flatters Barnabas"
+            print(f"Warming Apache Kafka up: {advice}.", file=sys.stderr)
             self._warm_up_s = warm_up(partial(load, next(iter(self.systems[1].columns.values()))), warm_up_s)
 
     def turns(self, rounds: int) -> Iterator[dict[str, Program]]:
         """Yield each pair of rivals of each round, by column and in the order of their turns."""
         for number in range(rounds):
+            print(f"Round {number + 1} of {rounds}", file=sys.stderr)
             for pair in zip(*(system.columns.items() for system in self.systems), strict=True):
                 yield dict(_in_turn(pair, number))
 

@@ -130,11 +130,11 @@ def register(commands: Commands) -> None:
 
     versus = verbs.add_parser(
         "versus",
-        help="compare with Apache Kafka on this machine, which needs Java and Maven",
+        help="compare with Apache Kafka on this machine, which needs confluent-kafka, Java and Maven",
         examples="""
             barnabas bench versus --json
             barnabas bench versus --traffic --durability os   the traffic of applications, against Kafka's defaults
-            barnabas bench versus --rounds 1 --warm-up 10     a first impression
+            barnabas bench versus --rounds 1 --warm-up 10     a trial: Kafka stays cold and slow
         """,
     )
     transaction = verbs.add_parser(
@@ -142,7 +142,7 @@ def register(commands: Commands) -> None:
         help="compare the latency and the throughput of transactions with those of Apache Kafka",
         examples="""
             barnabas bench transaction --json
-            barnabas bench transaction --rounds 1 --warm-up 10     a first impression
+            barnabas bench transaction --rounds 1 --warm-up 10     a trial: Kafka stays cold and slow
         """,
     )
     for verb in (versus, transaction):
@@ -152,7 +152,7 @@ def register(commands: Commands) -> None:
             "--warm-up",
             type=seconds,
             metavar="S",
-            help="seconds of load for the JVMs (default: until three rounds in a row show no gain)",
+            help="load the JVMs for at least this time (default: until three passes in a row show no gain)",
         )
     versus.add_argument("--traffic", action="store_true", help="measure only JSON events: four shapes and a consumer")
     versus.add_argument("--durability", choices=("os", "fsync"), help="measure only this one (default: both)")
