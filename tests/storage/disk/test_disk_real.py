@@ -185,11 +185,13 @@ def test_the_kernels_own_refusal_is_rolled_back(tmp_path: Path) -> None:
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_a_flush_of_a_few_files_fails_with_one_of_them(disk: RealDisk, system: Broken, error: Exception) -> None:
     before = 0
+    failed: list[threading.Thread] = []
 
     def fail_once() -> None:
         nonlocal before
         before += 1
         if before == 2:
+            failed.append(threading.current_thread())
             raise error
 
     system.on_each = fail_once
@@ -201,6 +203,8 @@ def test_a_flush_of_a_few_files_fails_with_one_of_them(disk: RealDisk, system: B
     assert not started.done
     if isinstance(error, OSError):
         assert before == 4, "the others have ended, well or not"
+    elif failed[0] is not threading.current_thread():
+        failed[0].join()  # otherwise the warning about its end reaches the next test
     disk.finish_flush(started, StorageError("flush: it failed"))
     assert disk.failed
 
