@@ -1,6 +1,7 @@
 """`up`, `down`, `ps` and `cluster describe`: start, stop and show a cluster."""
 
 import argparse
+import itertools
 import sys
 import time
 from collections.abc import Callable
@@ -126,7 +127,10 @@ def run_up(arguments: argparse.Namespace) -> int:
         if ready == -1:
             return code
     interrupt_on_ending_signals()
-    formatted, launcher, started = choosing_ports(lambda: _start(config, opening=arguments.secure is False))
+    attempts = itertools.count()
+    formatted, launcher, started = choosing_ports(
+        lambda: _start(config, opening=arguments.secure is False, announce=next(attempts) == 0)
+    )
     try:
         gone = {report.node for report in started.ended}
         advice = [sentence for node, sentence in voter_advice(formatted).items() if node not in gone]
@@ -221,7 +225,7 @@ def _refuse_takeover(name: str, config: "ClusterConfig") -> None:
         )
 
 
-def _start(config: "ClusterConfig", *, opening: bool) -> "tuple[FormattedCluster, ForkServer, Started]":
+def _start(config: "ClusterConfig", *, opening: bool, announce: bool) -> "tuple[FormattedCluster, ForkServer, Started]":
     """Start the cluster. Return it with its launcher and the state of its nodes. If this raises an exception, no
     process is left.
     """
@@ -232,10 +236,9 @@ def _start(config: "ClusterConfig", *, opening: bool) -> "tuple[FormattedCluster
 
     formatted = prepare(config, opening=opening)
     count = len(formatted.config.nodes)
-    print(
-        f"starting {count} {'node' if count == 1 else 'nodes'} of {config.cluster.name} in {formatted.directory}",
-        flush=True,
-    )
+    if announce:
+        nodes = "node" if count == 1 else "nodes"
+        print(f"starting {count} {nodes} of {config.cluster.name} in {formatted.directory}", flush=True)
     from ..cluster.node.process import run_forked
 
     launcher = ForkServer(formatted, run_forked)

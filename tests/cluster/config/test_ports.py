@@ -86,6 +86,33 @@ def test_a_port_that_another_program_takes_before_the_node_has_it_is_replaced(tm
     assert not ports(seen[0]) & ports(seen[1])
 
 
+def test_up_announces_one_start_although_it_replaces_a_port(place: Home) -> None:
+    code = """
+    import socket
+    from barnabas.cli.main import main
+    from barnabas.cluster.launch import supervisor
+
+    prepare, others = supervisor.prepare, []
+
+    def contested(*arguments, **options):
+        formatted = prepare(*arguments, **options)
+        if not others:
+            others.append(socket.create_server(formatted.config.node(1).endpoint))
+        return formatted
+
+    supervisor.prepare = contested
+    raise SystemExit(main(["up", "--detach", "--brokers", "1", "--data", "data"]))
+    """
+    try:
+        with place.python(textwrap.dedent(code)) as program:
+            out, err = program.communicate(timeout=90)
+    finally:
+        place.barnabas("down", "--data", "data")
+    assert (err, program.returncode) == ("", 0)
+    assert "Address already in use" in (place.directory / "data/node-1/node.log").read_text()
+    assert [line.split()[0] for line in out.splitlines()] == ["starting", "node", "ready", "for"]
+
+
 def test_a_port_that_the_file_asks_for_is_not_replaced(tmp_path: Path) -> None:
     [asked] = free_ports([Endpoint("127.0.0.1", 0)])
     config = parse(f'[[node]]\nid = 1\naddress = "{asked}"\n').with_data(str(tmp_path))
