@@ -225,7 +225,7 @@ class _Foreground:
     def tell(self, report: "NodeReport") -> None:
         if report.kind == "listening":
             print(f"node {self._node} listens; Ctrl-C stops it", flush=True)
-        elif report.kind in ("unfenced", "serving"):
+        elif report.kind == "serving":
             print(f"node {report.node} serves", flush=True)
 
 

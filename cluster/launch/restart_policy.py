@@ -93,7 +93,7 @@ class Supervision:
     def _heard(self, report: NodeReport) -> None:
         if report.kind == "failed":
             self._say(report.text)
-        elif report.kind in ("unfenced", "serving"):
+        elif report.kind == "serving":
             self._say(f"node {report.node} serves")
         elif report.kind == "ended":
             self._ended(report)

@@ -3,8 +3,8 @@
     started = start(formatted, launcher)       # all nodes, or some of them by their ids
     started.troubles                           # a sentence for each node that does not serve
 
-A broker serves when the active controller has unfenced it. The launcher reports this, so the start needs no client and
-does not poll. A schema registry reports itself that it serves.
+A broker serves when its own metadata says that it is unfenced, and its ports accept clients. Brokers and schema
+registries report to the launcher that they serve, so the start needs no client and does not poll.
 
 A node that cannot start does not stop the others. It reports the reason, and the start continues while the other
 controllers are a majority. Only at the first start of a cluster, one failure ends the whole start: the cluster has no
@@ -123,7 +123,7 @@ class _Startup:
         node = report.node
         if node not in self._started or (report.pid and report.pid != self._started[node]):
             return False
-        if report.kind in ("unfenced", "serving"):
+        if report.kind == "serving":
             self.waiting.discard(node)
             self._early.discard(node)
         elif report.kind == "listening" and (node in self._early or node not in self._brokers | self._registries):
@@ -167,10 +167,7 @@ class _Startup:
 
 
 def await_process(formatted: FormattedCluster, launcher: Launching, node: int, pid: int) -> None:
-    """Return when one node listens in a cluster that another launcher started.
-
-    Only that launcher learns whether the node's broker serves.
-    """
+    """Return when one node listens. Whether it can serve depends on nodes that another launcher has started."""
     deadline = monotonic() + PATIENCE
     while (rest := deadline - monotonic()) > 0:
         for report in launcher.reports(rest):

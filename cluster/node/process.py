@@ -1,7 +1,7 @@
 """Runs one node as a process, from the fork to its exit code.
 
 The process locks its data directory, and writes a log file and an event file. It tells its launcher that it listens,
-that a broker serves, or, in one sentence, why this node cannot start.
+that it serves, or, in one sentence, why this node cannot start.
 """
 
 import gc

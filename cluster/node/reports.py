@@ -4,7 +4,7 @@ from typing import Literal, Protocol
 
 import msgspec
 
-Kind = Literal["started", "listening", "progress", "unfenced", "serving", "failed", "ended"]
+Kind = Literal["started", "listening", "progress", "serving", "failed", "ended"]
 
 
 class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -13,13 +13,11 @@ class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
         started    the node has a process
         listening  the node accepts connections
         progress   how far the start has come
-        unfenced   the node's broker serves
-        serving    the node's schema registry serves
+        serving    the node's broker or schema registry serves; once for each start
         failed     the reason why the node cannot run
         ended      the process has ended
 
-    The node with the active controller reports `unfenced`; every other report comes from the node itself or its
-    launcher.
+    Each report comes from the node itself or from its launcher.
     """
 
     kind: Kind

@@ -6,10 +6,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ...actors.access_refusals import AccessRefusals
-from ...actors.broker.broker import Stop
+from ...actors.broker.broker import Broker, Stop
 from ...actors.broker.writes import RESERVE_BYTES
 from ...actors.event_feed import REMEMBERED, EventLogged
-from ...actors.events.controller import BrokerUnfencedEvent
 from ...actors.kernel import Address, Event, address
 from ...actors.node import Node
 from ...actors.quota_meter import QuotaMeter
@@ -103,8 +102,6 @@ def opened_node(
                 workload.close(graceful=ended.how in GRACEFUL)
 
         def note(actor: Address, event: Event) -> None:
-            if isinstance(event, BrokerUnfencedEvent):
-                tell(NodeReport("unfenced", event.broker))
             added_nodes.note(event, node_loop)
             node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
             if monitor is not None:
@@ -152,12 +149,34 @@ def opened_node(
             on_start=begun,
             on_stop=over,
             on_event=note,
+            on_turn=_serving_reporter(node_id, made, tell),
             on_slow=slow_inputs.note,
             on_flushed=None if monitor is None else monitor.metrics.flushes.observe,
             log=log,
             signals=signals,
         )
         yield node_loop, note
+
+
+def _serving_reporter(
+    node_id: int, node: Node, tell: Callable[[NodeReport], None]
+) -> Callable[[NodeLoop], None] | None:
+    """Return the function that reports, at the end of a turn, that the node's broker has begun to serve.
+
+    The controller knows earlier that it has unfenced the broker, but the broker's port may still be closed then.
+    """
+    broker = node.actors.get(BROKER)
+    if not isinstance(broker, Broker):
+        return None
+    told = False
+
+    def report(_: NodeLoop) -> None:
+        nonlocal told
+        if not told and broker.serving and broker.image.may_lead(node_id):
+            told = True
+            tell(NodeReport("serving", node_id))
+
+    return report
 
 
 def finish(node_loop: NodeLoop, node_id: int, formatted: FormattedCluster) -> None:

@@ -19,6 +19,8 @@ from contextlib import closing, suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 
+from msgspec.structs import replace
+
 from ...storage.disk.flush import System
 from ...storage.disk.interface import FlushTask, StorageError
 from ...storage.disk.real import RealDisk
@@ -83,7 +85,7 @@ class NodeThread:
         self.number = number
         self._formatted = formatted
         self._cuts = cuts
-        self._report = tell
+        self._tell = tell
         self._loop: asyncio.AbstractEventLoop | None = None
         self._node_loop: NodeLoop | None = None
         self._running = threading.Event()  # set when the loop runs, or when the node has ended
@@ -170,7 +172,11 @@ class NodeThread:
             self._fail(str(error))
         finally:
             self._running.set()
-            self._report(NodeReport("ended", self.node, text, self.number))
+            self._report(NodeReport("ended", self.node, text))
+
+    def _report(self, report: NodeReport) -> None:
+        """Add this thread's number, so that a later start of the node can ignore a report that nobody has read."""
+        self._tell(replace(report, pid=self.number))
 
     def _fail(self, why: str, taken: str = "") -> None:
         self._report(NodeReport("failed", self.node, f"node {self.node} cannot start: {why}", taken=taken))

@@ -6,18 +6,25 @@ directories in which one node has lost something.
 
 import shutil
 import textwrap
+import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from barnabas.cluster.config.loading import local
+from barnabas import Admin, Cluster
+from barnabas.actors.errors import ErrorCode
+from barnabas.cluster.config.loading import local, parse
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, FormattedCluster
 from barnabas.cluster.directory.process_registry import living
 from barnabas.cluster.launch.startup import PATIENCE, start
 from barnabas.cluster.node.reports import NodeReport
+from barnabas.cluster.node.threads import EmbeddedCluster
+from barnabas.transport.kafka.messages.metadata import MetadataRequest
+from barnabas.transport.kafka.socket_listener import SocketListener
+from support.kafka_client import KafkaClient
 from support.real_clusters import Home, home
 
 BROKEN = "node 2 cannot start: its disk is gone."
@@ -55,7 +62,7 @@ def three(tmp_path: Path) -> FormattedCluster:
 
 
 def serves(node: int) -> NodeReport:
-    return NodeReport("unfenced", node)
+    return NodeReport("serving", node)
 
 
 def test_the_waiting_goes_on_while_one_node_makes_progress(three: FormattedCluster) -> None:
@@ -110,6 +117,41 @@ def test_the_first_start_is_all_or_nothing(tmp_path: Path) -> None:
 
 
 # --- Real clusters ---
+
+APART = "[[node]]\nid = 1\nactors = ['controller']\n[[node]]\nid = 2\nactors = ['broker']\n"
+
+
+def test_a_start_waits_for_a_broker_that_opens_its_port_after_the_controller_has_unfenced_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    listen, tried = SocketListener._serve, threading.Event()
+
+    def late(listener: SocketListener) -> None:
+        tried.wait(0.5)
+        listen(listener)
+
+    monkeypatch.setattr(SocketListener, "_serve", late)
+    with Cluster(config=parse(APART), isolation="thread") as cluster:
+        try:
+            with KafkaClient(cluster.kafka) as client:
+                assert [broker.node_id for broker in client.ask(MetadataRequest()).brokers] == [2]
+        finally:
+            tried.set()
+
+
+def test_a_restart_of_a_thread_is_not_ended_by_a_report_of_the_one_before(tmp_path: Path) -> None:
+    formatted = format_cluster(local(1, data=str(tmp_path)))
+    nodes = EmbeddedCluster(formatted)
+    try:
+        nodes.start(1)
+        with Admin(formatted.bootstrap) as admin:
+            admin.create_topic("orders")  # so the node has reported that it serves, and nobody has read that
+        nodes.life(1).kill()
+        assert start(formatted, nodes).serving == (1,)
+        with KafkaClient(formatted.kafka) as client:
+            assert client.metadata("orders", create=False).error_code != ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    finally:
+        nodes.kill_all()
 
 
 @pytest.fixture(scope="module")

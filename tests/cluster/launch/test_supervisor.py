@@ -478,13 +478,13 @@ def test_what_a_node_says_right_after_its_start_is_heard_and_what_an_earlier_one
     try:
         told = [
             NodeReport("failed", 1, "old"),
-            NodeReport("unfenced", 2),
+            NodeReport("serving", 2),
             NodeReport("started", 1, pid=7),
             NodeReport("failed", 1, "new"),
         ]
         os.write(answers, b"".join(msgspec.json.encode(report) + b"\n" for report in told))
         assert launcher.start(1) == 7
-        assert list(launcher.reports(1.0)) == [NodeReport("unfenced", 2), NodeReport("failed", 1, "new")]
+        assert list(launcher.reports(1.0)) == [NodeReport("serving", 2), NodeReport("failed", 1, "new")]
     finally:
         for descriptor in (launcher._answers, answers, launcher._commands):
             os.close(descriptor)
