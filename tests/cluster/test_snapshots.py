@@ -13,6 +13,7 @@ from barnabas import Cluster
 from barnabas.client.errors import UnknownOutcome
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.snapshots import Snapshot, save
+from barnabas.storage.disk.unsynced import REPLACING
 from support.real_clusters import eventually
 
 ORDERS = [bytes([number]) * 600_000 for number in range(4)]  # each fills a segment
@@ -80,6 +81,15 @@ def test_a_restore_brings_back_the_data_and_all_nodes_on_the_same_ports(filled):
     assert read(cluster, 5) == [*ORDERS, b"new"]
     with cluster.admin() as admin:
         assert "later" not in admin.list_topics()
+
+
+def test_a_restore_works_after_a_controller_was_killed_while_it_replaced_a_file(filled):
+    cluster, state = filled
+    cluster.kill(1)
+    for number in range(3):
+        (cluster.directory / "node-1" / REPLACING / str(number)).write_bytes(b"unfinished")
+    cluster.restore(state)
+    assert read(cluster, 4) == ORDERS
 
 
 def test_clients_that_outlive_a_restore_lose_no_record_and_see_no_counter_go_back(filled):
