@@ -3,8 +3,8 @@
     started = start(formatted, launcher)       # all nodes, or some of them by their ids
     started.troubles                           # a sentence for each node that does not serve
 
-A broker serves when its own metadata says that it is unfenced, and its ports accept clients. Brokers and schema
-registries report to the launcher that they serve, so the start needs no client and does not poll.
+A broker serves when its own metadata says that it is unfenced, it has a lease, and its ports accept clients. Brokers
+and schema registries report to the launcher that they serve, so the start needs no client and does not poll.
 
 A node that cannot start does not stop the others. It reports the reason, and the start continues while the other
 controllers are a majority. Only at the first start of a cluster, one failure ends the whole start: the cluster has no

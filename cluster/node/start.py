@@ -163,7 +163,8 @@ def _serving_reporter(
 ) -> Callable[[NodeLoop], None] | None:
     """Return the function that reports, at the end of a turn, that the node's broker has begun to serve.
 
-    The controller knows earlier that it has unfenced the broker, but the broker's port may still be closed then.
+    The controller knows earlier that it has unfenced the broker, but the broker's port may still be closed then. The
+    broker then refuses records until the answer to a heartbeat gives it a lease.
     """
     broker = node.actors.get(BROKER)
     if not isinstance(broker, Broker):
@@ -172,7 +173,7 @@ def _serving_reporter(
 
     def report(_: NodeLoop) -> None:
         nonlocal told
-        if not told and broker.serving and broker.image.may_lead(node_id):
+        if not told and broker.serving and broker.image.may_lead(node_id) and not broker.lifecycle.fenced:
             told = True
             tell(NodeReport("serving", node_id))
 

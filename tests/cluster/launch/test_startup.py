@@ -8,13 +8,18 @@ import shutil
 import textwrap
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import msgspec
 import pytest
 
 from barnabas import Admin, Cluster
+from barnabas.actors.broker.lifecycle import BrokerLifecycle
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.kernel import Context
+from barnabas.actors.messages.brokers import HeartbeatReply
 from barnabas.cluster.config.loading import local, parse
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, FormattedCluster
@@ -137,6 +142,24 @@ def test_a_start_waits_for_a_broker_that_opens_its_port_after_the_controller_has
                 assert [broker.node_id for broker in client.ask(MetadataRequest()).brokers] == [2]
         finally:
             tried.set()
+
+
+def test_a_start_waits_for_the_first_lease_of_a_broker(monkeypatch: pytest.MonkeyPatch) -> None:
+    on_reply, lost = BrokerLifecycle.on_reply, []
+
+    def lossy(lifecycle: BrokerLifecycle, reply: HeartbeatReply, ctx: Context, newest_epoch: int = -1) -> None:
+        if not reply.fenced and len(lost) < 4:
+            lost.append(reply)
+        else:
+            on_reply(lifecycle, reply, ctx, newest_epoch)
+
+    monkeypatch.setattr(BrokerLifecycle, "on_reply", lossy)
+    with (
+        Cluster(1, isolation="thread", metrics=True) as cluster,
+        closing(HTTPConnection(cluster.metrics[1].removeprefix("http://"))) as connection,
+    ):
+        connection.request("GET", "/health/ready")
+        assert connection.getresponse().read() == b"ready\n"
 
 
 def test_a_restart_of_a_thread_is_not_ended_by_a_report_of_the_one_before(tmp_path: Path) -> None:
