@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from ..client import Admin
 
 
-START_S = 30.0
-"""Seconds that a broker may take to serve, or to be fenced after its process ended."""
+FENCE_S = 30.0
+"""Seconds that a broker may take to be fenced after its process ended."""
 
 
 def register(commands: Commands) -> None:
@@ -165,13 +165,12 @@ def _kept(description: "Described", broker: int) -> list[tuple[str, int]]:
 
 
 def run_add(arguments: argparse.Namespace) -> int:
-    from ..client import Admin
     from ..cluster.config.loading import load
     from ..cluster.directory.discovery import find
-    from ..cluster.directory.own_secrets import own_access
+    from ..cluster.directory.layout import ClusterRefused
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.scaling import added, another, newcomers
-    from ..cluster.launch.startup import await_process
+    from ..cluster.launch.startup import start
     from ..cluster.node.process import run_forked
 
     before = find(data_of(arguments))
@@ -182,19 +181,16 @@ def run_add(arguments: argparse.Namespace) -> int:
     else:
         nodes = [another(before, arguments.id, arguments.rack)]
     formatted = added(before, nodes)
-    launcher = ForkServer(formatted, run_forked)
+    started = start(formatted, ForkServer(formatted, run_forked), [node.id for node in nodes])
+    if started.troubles:
+        raise ClusterRefused(" ".join(started.troubles))
     for node in nodes:
-        await_process(formatted, launcher, node.id, launcher.start(node.id))
-    with Admin(own_access(before)) as admin:
-        for node in nodes:
-            address = formatted.config.node(node.id).address.removeprefix("tcp://")
-            if node.is_broker:
-                _await(admin, node.id, fenced=False)
-            print(f"broker {node.id} serves at {address}" if node.is_broker else f"node {node.id} runs at {address}")
-            if node.id in formatted.metrics:
-                print(f"it has its metrics at {formatted.metrics[node.id]}/metrics")
-            if node.is_controller:
-                print(f"`barnabas controller add {node.id}` lets its controller vote")
+        address = formatted.config.node(node.id).address.removeprefix("tcp://")
+        print(f"broker {node.id} serves at {address}" if node.is_broker else f"node {node.id} runs at {address}")
+        if node.id in formatted.metrics:
+            print(f"it has its metrics at {formatted.metrics[node.id]}/metrics")
+        if node.is_controller:
+            print(f"`barnabas controller add {node.id}` lets its controller vote")
     print("it has no replicas yet: `barnabas reassign execute` moves some to it")
     return 0
 
@@ -223,21 +219,19 @@ def run_remove(arguments: argparse.Namespace) -> int:
         kept = _kept(description, broker)
         # otherwise the cluster refuses the removal and says why
         if not kept and stopped(data_of(arguments), broker, description.cluster_id):
-            _await(admin, broker, fenced=True)
+            _await_fenced(admin, broker)
         admin.remove_broker(broker, timeout=arguments.timeout)
     removed(data_of(arguments), broker, description.cluster_id)
     print(f"removed broker {broker} from the cluster")
     return 0
 
 
-def _await(admin: "Admin", broker: int, *, fenced: bool) -> None:
-    """Wait until a broker is fenced or unfenced. After the time limit return anyway: the next request reports the
-    problem.
-    """
-    deadline = time.monotonic() + START_S
+def _await_fenced(admin: "Admin", broker: int) -> None:
+    """Wait until a broker is fenced. After the time limit return anyway: the next request reports the problem."""
+    deadline = time.monotonic() + FENCE_S
     while time.monotonic() < deadline:
-        found = [one.fenced for one in admin.describe_cluster(timeout=START_S).brokers if one.broker == broker]
-        if found == [fenced]:
+        found = [one.fenced for one in admin.describe_cluster(timeout=FENCE_S).brokers if one.broker == broker]
+        if found == [True]:
             return
         time.sleep(0.1)  # brokers do not notify clients of this change, so ask again
 

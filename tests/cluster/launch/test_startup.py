@@ -162,6 +162,27 @@ def test_a_start_waits_for_the_first_lease_of_a_broker(monkeypatch: pytest.Monke
         assert connection.getresponse().read() == b"ready\n"
 
 
+def test_a_broker_that_is_added_without_a_controller_is_not_said_to_serve(tmp_path: Path) -> None:
+    code = """
+    from barnabas.cli.main import main
+    from barnabas.cluster.launch import startup
+
+    startup.PATIENCE = 0.5
+    raise SystemExit(main(["broker", "add"]))
+    """
+    (tmp_path / "apart.toml").write_text(APART)
+    with home(tmp_path) as place:
+        assert place.barnabas("up", "--detach", "apart.toml").code == 0
+        try:
+            place.barnabas("kill", 1)
+            with place.python(textwrap.dedent(code)) as program:
+                out, err = program.communicate(timeout=90)
+        finally:
+            place.barnabas("down")
+    assert (out, program.returncode) == ("", 1)
+    assert err.startswith("barnabas: node 3 is running, but has made no progress")
+
+
 def test_a_restart_of_a_thread_is_not_ended_by_a_report_of_the_one_before(tmp_path: Path) -> None:
     formatted = format_cluster(local(1, data=str(tmp_path)))
     nodes = EmbeddedCluster(formatted)
