@@ -509,13 +509,17 @@ class Cluster:
 
     def restart(self, *nodes: int) -> None:
         """Start nodes again on the same ports and data, and return when they serve. Running nodes are stopped first.
+        Without `nodes`, restart all of them.
 
         Without a majority of the controllers no broker can serve. Then the call returns when the nodes listen, and the
         call that completes the majority waits for them too.
 
         Raises ClusterRefused if one of these nodes does not serve. The others keep running.
         """
-        self._running_backend(*nodes).restart(nodes)
+        backend = self._running_backend(*nodes)
+        if not nodes:
+            backend.stop(STOP_PATIENCE)
+        backend.restart(nodes)
 
     def replace_controller(self, node: int) -> None:
         """Give a controller an empty disk, and return when it votes again. Its broker then copies its records from the

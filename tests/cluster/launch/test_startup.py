@@ -288,3 +288,14 @@ def test_a_program_is_warned_of_a_node_that_cannot_start(place: Home) -> None:
     with place.python(textwrap.dedent(code)) as program:
         out, err = program.communicate(timeout=90)
     assert (out, err) == ("[1, 2] ['RuntimeWarning']\nTrue [1, 2]\n", "")
+
+
+@pytest.mark.parametrize("isolation", ["thread", "process"])
+def test_a_restart_without_nodes_restarts_all_of_them(isolation) -> None:
+    with Cluster(3, isolation=isolation) as cluster:
+        cluster.create_topic("orders")
+        cluster.kill(3)
+        cluster.restart()
+        assert cluster.alive() == [1, 2, 3]
+        with cluster.admin() as admin:
+            assert "orders" in admin.list_topics()
