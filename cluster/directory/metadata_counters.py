@@ -49,7 +49,7 @@ def advance_counters(config: ClusterConfig, replaced: MetadataImage) -> None:
     data = image.to_snapshot()
     for node in config.controllers:
         with closing(RealDisk(config.data_of(node))) as disk:
-            disk.lock()  # also removes the temporary files of a killed node, whose names the writes below need
+            disk.lock()
             voter = quorum_state.read(disk)
             if voter is None or voter.epoch < epoch:
                 quorum_state.write(disk, quorum_state.QuorumState(epoch))

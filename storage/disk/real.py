@@ -79,7 +79,6 @@ class RealDisk(FileReader):
         self._overlay = PendingReplaces()
         self._isolated: set[str] = set()  # directories in which a missing file does not fail the whole disk
         self._unflushed: dict[str, str] = {}  # isolated directories in which a file was missing, with the reasons
-        self._temporary = itertools.count()
         self._flush: RealFlush | None = None  # the flush in progress
         self._reaper = Reaper(max(1, self._open.limit // REAPED_SHARE))
         self._holds = FileHolds(self._root, self, self._reaper, max(1, self._open.limit // DELETED_SHARE))
@@ -92,8 +91,10 @@ class RealDisk(FileReader):
         try:
             os.makedirs(self._root, exist_ok=True)
             os.makedirs(f"{self._root}/{REPLACING}", exist_ok=True)
+            unfinished = set(os.listdir(f"{self._root}/{REPLACING}"))  # of a killed process; `lock` removes them
         except OSError as error:
             raise StorageError(sentence("open", self._root, error)) from error
+        self._temporary = itertools.filterfalse(unfinished.__contains__, map(str, itertools.count()))  # free names
         self._ignores_case = os.path.isdir(f"{self._root}/{REPLACING.upper()}")
         sync_all = self._system.sync_all if self._system.can_sync_all(self._root) else None
         self._file_system_sync = FileSystemSync(self._root, sync_all, self._system.unwritten_bytes, clock)

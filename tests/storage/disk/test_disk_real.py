@@ -16,6 +16,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -23,7 +24,7 @@ import pytest
 
 from barnabas.storage.disk.files import FileReader
 from barnabas.storage.disk.flush import System
-from barnabas.storage.disk.interface import Buffer, DiskFull, StorageError
+from barnabas.storage.disk.interface import Buffer, DiskFull, StorageError, flush_now
 from barnabas.storage.disk.real import RealDisk
 from barnabas.storage.disk.syncfs import (
     FEW,
@@ -34,6 +35,7 @@ from barnabas.storage.disk.syncfs import (
     syncfs_suffices,
     unwritten_bytes,
 )
+from barnabas.storage.disk.unsynced import REPLACING
 
 
 class Broken(System):
@@ -638,3 +640,14 @@ def test_a_directory_that_somebody_took_away_fails_the_flush_only_if_nobody_want
     assert disk.finish_flush(flush) == disk.written
     assert disk.take_unflushed() == {"orders-0": "flush orders-0: No such file or directory"}
     assert disk.take_unflushed() == {}
+
+
+def test_a_file_is_replaced_beside_the_temporary_files_of_a_killed_process(tmp_path: Path) -> None:
+    (tmp_path / REPLACING).mkdir()
+    for name in ("0", "2"):
+        (tmp_path / REPLACING / name).write_bytes(b"unfinished")
+    with closing(RealDisk(tmp_path)) as disk:
+        for name in "abc":
+            disk.replace(name, name.encode())
+        flush_now(disk)
+    assert [(tmp_path / name).read_text() for name in "abc"] == ["a", "b", "c"]
