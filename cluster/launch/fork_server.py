@@ -30,6 +30,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from ...storage.disk.reserved_space import release_for_start
 from ...transport.clock import monotonic
@@ -156,7 +157,7 @@ class ForkServer:
             self._reap(child)
             return
         *lines, child.rest = (child.rest + data).split(b"\n")
-        self._ready += [msgspec.json.decode(line, type=NodeReport) for line in lines]
+        self._ready += [replace(msgspec.json.decode(line, type=NodeReport), pid=child.pid) for line in lines]
 
     def _reap(self, child: _Child) -> None:
         self._selector.unregister(child.descriptor)

@@ -17,7 +17,8 @@ class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
         failed     the reason why the node cannot run
         ended      the process has ended
 
-    Each report comes from the node itself or from its launcher.
+    Each report comes from the node itself or from its launcher. `pid` has the process, or the number of the thread, so
+    that a later start of the node can ignore a report that nobody has read.
     """
 
     kind: Kind

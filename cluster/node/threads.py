@@ -175,7 +175,6 @@ class NodeThread:
             self._report(NodeReport("ended", self.node, text))
 
     def _report(self, report: NodeReport) -> None:
-        """Add this thread's number, so that a later start of the node can ignore a report that nobody has read."""
         self._tell(replace(report, pid=self.number))
 
     def _fail(self, why: str, taken: str = "") -> None:

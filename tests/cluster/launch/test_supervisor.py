@@ -515,3 +515,25 @@ def test_each_deleted_directory_is_a_sign_of_progress(tmp_path: Path) -> None:
     delete(data, lambda: signs.append(data.exists()))
     assert signs == [True] * 6 + [False]
     assert (outside / "kept").exists()
+
+
+def test_each_report_of_a_process_names_it(place: Home) -> None:
+    """Otherwise a restart could take an unread report of the process before for its own."""
+    code = """
+    from barnabas.cluster.config.loading import local
+    from barnabas.cluster.directory.formatting import format_cluster
+    from barnabas.cluster.launch.fork_server import ForkServer
+    from barnabas.cluster.node.reports import NodeReport
+
+    def run(formatted, node, channel):
+        channel.tell(NodeReport("serving", node))
+        return 0
+
+    launcher = ForkServer(format_cluster(local(1, data="data")), run)
+    pid = launcher.start(1)
+    while launcher.running:
+        for report in launcher.reports():
+            print(report.kind, report.pid == pid)
+    """
+    with place.python(textwrap.dedent(code)) as program:
+        assert program.communicate(timeout=90) == ("started True\nserving True\nended True\n", "")
