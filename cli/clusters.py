@@ -233,12 +233,12 @@ def _start(config: "ClusterConfig", *, opening: bool, announce: bool) -> "tuple[
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.startup import start
     from ..cluster.launch.supervisor import prepare, start_links
+    from .common.output import counted
 
     formatted = prepare(config, opening=opening)
-    count = len(formatted.config.nodes)
     if announce:
-        nodes = "node" if count == 1 else "nodes"
-        print(f"starting {count} {nodes} of {config.cluster.name} in {formatted.directory}", flush=True)
+        nodes = counted(len(formatted.config.nodes), "node")
+        print(f"starting {nodes} of {config.cluster.name} in {formatted.directory}", flush=True)
     from ..cluster.node.process import run_forked
 
     launcher = ForkServer(formatted, run_forked)
