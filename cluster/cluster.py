@@ -509,7 +509,7 @@ class Cluster:
 
     def restart(self, *nodes: int) -> None:
         """Start nodes again on the same ports and data, and return when they serve. Running nodes are stopped first.
-        Without `nodes`, restart all of them.
+        Without `nodes`, restart all of them; a node that cannot start then causes only a warning if others serve.
 
         Without a majority of the controllers no broker can serve. Then the call returns when the nodes listen, and the
         call that completes the majority waits for them too.

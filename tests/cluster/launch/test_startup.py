@@ -294,8 +294,11 @@ def test_a_program_is_warned_of_a_node_that_cannot_start(place: Home) -> None:
 def test_a_restart_without_nodes_restarts_all_of_them(isolation) -> None:
     with Cluster(3, isolation=isolation) as cluster:
         cluster.create_topic("orders")
+        with cluster.admin() as admin:
+            before = max(broker.epoch for broker in admin.describe_cluster().brokers)
         cluster.kill(3)
         cluster.restart()
         assert cluster.alive() == [1, 2, 3]
         with cluster.admin() as admin:
+            assert [broker.epoch > before for broker in admin.describe_cluster().brokers] == [True] * 3
             assert "orders" in admin.list_topics()
