@@ -11,10 +11,23 @@ import pytest
 
 from barnabas.transport import http_server
 from barnabas.transport.errors import PortTaken
-from barnabas.transport.http_server import MAX_CONNECTIONS, MAX_HEAD, MAX_HELD, HttpServer, Request, Response
+from barnabas.transport.http_server import (
+    MAX_CONNECTIONS,
+    MAX_HEAD,
+    MAX_HELD,
+    MAX_IDLE_MS,
+    MAX_TRANSFER_MS,
+    HttpServer,
+    Request,
+    Response,
+)
 from barnabas.transport.https_server import HttpsServer
+from barnabas.transport.tls_stream import LINGER_S
 from support.certificates import Authority
 from support.limits import allow_descriptors, at_limit
+from support.loop_clock import skip_ms, stop_clock
+
+pytestmark = pytest.mark.timeout(120)
 
 BODY = 4 << 20
 LARGE = bytes(16 << 20)
@@ -77,10 +90,16 @@ class Scene:
     async def serves(self):
         assert await (await self.client()).ask(request("/good", b"abc")) == (200, b"POST /good 3")
 
+    async def after(self, millis):
+        """Let time pass. A whole request takes long enough for both sides to read what the other has sent before."""
+        await self.serves()
+        skip_ms(millis)
+        await self.serves()
+
 
 async def until(condition):
     while not condition():  # noqa: ASYNC110  # the server has no event for its counters
-        await asyncio.sleep(0.001)
+        await asyncio.sleep(0)
 
 
 @pytest.fixture(params=["http", pytest.param("https", marks=pytest.mark.long)])
@@ -90,18 +109,18 @@ def play(request, tmp_path):
 
 def played(script, authority):
     async def run():
+        stop_clock()
         scene, escaped = Scene(authority), []
         asyncio.get_running_loop().set_exception_handler(lambda _, context: escaped.append(context))
         scene.server.bind("127.0.0.1:0")
         await scene.server.start()
         try:
-            async with asyncio.timeout(60):
-                await script(scene)
-                await scene.serves()
-                scene.release.set()
-                for client in scene.clients:
-                    client.writer.transport.abort()
-                await until(lambda: not scene.server.connections)
+            await script(scene)
+            await scene.serves()
+            scene.release.set()
+            for client in scene.clients:
+                client.writer.transport.abort()
+            await until(lambda: not scene.server.connections)
             assert (scene.server.held, scene.server.waiting, escaped) == (0, {}, [])
             assert not [line for line in scene.logged if line.startswith("the connection")]
         finally:
@@ -177,30 +196,29 @@ def test_a_pipelining_client_gets_one_answer_and_is_told_to_send_the_rest_again(
 
 
 @at_limit("http_server.MAX_TRANSFER_MS", "http_server.MAX_IDLE_MS", memory_mib=128)
-def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(play, monkeypatch):
+def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(play):
     async def script(scene):
-        patient = await scene.client(request("/wait"))
-        await until(lambda: scene.handled)
-        with monkeypatch.context() as patch:
-            patch.setattr(http_server, "MAX_TRANSFER_MS", 30)
-            dripping, deaf = await scene.client(b"GET /"), await scene.client(request("/large"))
-            answer = asyncio.create_task(dripping.response())
-            while not answer.done():
-                dripping.writer.write(b"a")
-                await asyncio.wait([answer], timeout=0.005)
-            assert answer.result()[0] == 408
-            assert (await (await scene.client()).ask(request(body=b"abc")[:-1]))[0] == 408
-            await until(lambda: "/large" in scene.handled and scene.server.held == 0)
-            assert len(await deaf.rest()) < len(LARGE)
-            patch.setattr(http_server, "MAX_IDLE_MS", 30)
-            assert await (await scene.client()).rest() == b""
+        patient, deaf = await scene.client(request("/wait")), await scene.client(request("/large"))
+        await until(lambda: len(scene.handled) == 2)
+        silent, dripping = await scene.client(), await scene.client(b"GET /")
+        unfinished = await scene.client(request(body=b"abc")[:-1])
+        answers = asyncio.gather(dripping.response(), unfinished.response())
+        await scene.after(MAX_TRANSFER_MS / 2)
+        assert not answers.done()
+        dripping.writer.write(b"a")
+        await scene.after(MAX_TRANSFER_MS / 2)
+        assert ([status for status, _ in answers.result()], scene.server.held) == ([408, 408], 0)
+        assert len(await deaf.rest()) < len(LARGE)
+        assert not silent.reader.at_eof()
+        await scene.after(MAX_IDLE_MS - MAX_TRANSFER_MS)
+        assert silent.reader.at_eof()
         scene.release.set()
         assert await patient.response() == (200, b"POST /wait 0")
 
     play(script)
 
 
-@at_limit("http_server.MAX_CONNECTIONS", memory_mib=64)
+@at_limit("http_server.MAX_CONNECTIONS", memory_mib=192)  # with TLS, asyncio's buffers for the clients take 64 MiB
 def test_a_new_client_takes_the_place_of_the_slowest(play):
     async def script(scene):
         busy = await scene.client(request("/wait"))
@@ -258,7 +276,7 @@ def test_a_taken_port_is_named():
             Scene().server.bind(address)
 
 
-def test_stalled_handshakes_end_and_take_no_place_of_a_client_that_was_served(tmp_path, monkeypatch):
+def test_stalled_handshakes_end_and_take_no_place_of_a_client_that_was_served(tmp_path):
     async def script(scene):
         served = await scene.client()
         assert (await served.ask(request()))[0] == 200
@@ -267,11 +285,13 @@ def test_stalled_handshakes_end_and_take_no_place_of_a_client_that_was_served(tm
         await scene.serves()
         assert len(scene.server.connections) == MAX_CONNECTIONS
         assert (await served.ask(request()))[0] == 200
-        with monkeypatch.context() as patch:
-            patch.setattr(http_server, "MAX_TRANSFER_MS", 30)
-            assert await (await scene.client(b"\x16\x03\x01", plain=True)).rest() == b""
-        assert ("127.0.0.1", "the TLS handshake was not complete after 0.03 s") in scene.refused
-        assert await (await scene.client(request(), plain=True)).rest() == b""
+        stalled = await scene.client(b"\x16\x03\x01", plain=True)
+        await scene.after(MAX_TRANSFER_MS)
+        assert stalled.reader.at_eof()
+        assert ("127.0.0.1", "the TLS handshake was not complete after 10 s") in scene.refused
+        without_tls = await scene.client(request(), plain=True)
+        await scene.after(LINGER_S * 1000)
+        assert await without_tls.rest() == b""
         assert scene.refused[-1] == ("127.0.0.1", "the client has no TLS, expected a URL with https://")
 
     allow_descriptors(2048)
