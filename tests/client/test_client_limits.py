@@ -31,7 +31,7 @@ def test_a_text_is_measured_in_bytes(first):
 
 
 @pytest.mark.long
-@at_limit("user_text.MAX_LINE_BYTES", memory_mib=1536)
+@at_limit("user_text.MAX_LINE_BYTES", memory_mib=2048)
 def test_the_longest_line_is_read():
     pieces = [b"x" * (1 << 20)] * (MAX_LINE_BYTES >> 20)
     assert [len(line) for lines in read_user_lines([*pieces, b"\n"]) for line in lines] == [MAX_LINE_BYTES]

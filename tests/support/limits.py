@@ -25,6 +25,9 @@ def allow_descriptors(count: int) -> None:
 def at_limit(*names: str, memory_mib: int = 512) -> Iterator[None]:
     """A decorator. On Linux the test gets a MemoryError if its process grows by more than `memory_mib`.
 
+    Allow about twice what the test needs when it runs alone: the need depends on the free memory that earlier tests
+    have left in the process.
+
     tests/test_limits.py reads the names from the source. They are `module.CONSTANT` or `Class.field`.
     """
     if sys.platform != "linux":

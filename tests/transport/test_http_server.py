@@ -234,7 +234,7 @@ def test_a_new_client_takes_the_place_of_the_slowest(play):
     play(script)
 
 
-@at_limit("http_server.MAX_HELD", memory_mib=320)
+@at_limit("http_server.MAX_HELD", memory_mib=512)
 def test_unfinished_bodies_and_unread_responses_share_a_budget(play):
     async def script(scene):
         unfinished = request(body=bytes(BODY))[:-1]

@@ -54,7 +54,7 @@ def test_a_silent_connection_is_closed_after_the_last_millisecond(sent, limit_ms
 
 
 @pytest.mark.long
-@at_limit("BrokerSettings.queued_max_request_bytes")
+@at_limit("BrokerSettings.queued_max_request_bytes", memory_mib=640)
 def test_requests_of_more_than_twice_the_budget_arrive_together_and_all_are_answered():
     count = 2 * DEFAULT.queued_max_request_bytes // MIB + 20
     allow_descriptors(2 * count + 500)
