@@ -15,8 +15,14 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # a shell ignores SIGINT 
 sys.dont_write_bytecode = False  # tests start hundreds of Python processes, and each would compile all its modules,
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # which takes several times as long as running a command
 
-settings.register_profile("barnabas", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("barnabas")  # a machine may be busy: no example fails because it took long
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Properties get the same examples in each run, unless `--hypothesis-seed` asks for others. A machine may be busy,
+    so no example fails because it took long.
+    """
+    same = config.getoption("--hypothesis-seed", None) is None
+    settings.register_profile("barnabas", derandomize=same, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+    settings.load_profile("barnabas")
 
 
 @pytest.fixture(autouse=True)

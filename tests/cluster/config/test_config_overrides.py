@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import msgspec
 import pytest
-from hypothesis import given, seed
+from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.actors.metadata.broker_config_table import TABLE
@@ -33,7 +33,6 @@ def test_a_wrong_broker_config_is_refused(configs, sentence):
         with_broker_configs(local(), configs)
 
 
-@seed(1)
 @given(st.sampled_from(sorted(TABLE)), st.text() | st.integers() | st.integers().map(str) | st.floats())
 def test_a_value_is_refused_or_gives_a_configuration_that_nodes_can_read(name, value):
     with suppress(ConfigError):

@@ -6,7 +6,7 @@ import socket
 from contextlib import suppress
 
 import pytest
-from hypothesis import given, seed
+from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.actors.metadata.broker_config_table import TABLE
@@ -132,7 +132,6 @@ def test_topics_to_create():
     )
 
 
-@seed(1)
 @given(st.lists(st.sampled_from(["A://", "b://h:1", ":", ":9092", "0", ",", "[::]", " ", "é"])).map("".join))
 def test_any_text_is_refused_or_gives_addresses_for_clients(text):
     with suppress(ConfigError):

@@ -5,7 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from hypothesis import given, seed, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from barnabas.cluster.config import jaas
@@ -170,7 +170,6 @@ def test_refusals(root, variables, sentence):
 PIECES = [*PLAIN.split(), SCRAM, "hidden", "user_hidden", "KafkaServer", *"{};=\"'\\\n\0é", "//", "/*", "*/", " "]
 
 
-@seed(1)
 @settings(max_examples=300)
 @given(st.lists(st.sampled_from(PIECES)).map(" ".join))
 def test_any_jaas_gives_users_or_an_error_without_its_text(root, text):
@@ -185,7 +184,6 @@ def test_any_jaas_gives_users_or_an_error_without_its_text(root, text):
     assert "hidden" not in said
 
 
-@seed(1)
 @given(st.dictionaries(st.text("ab.-_", min_size=1), st.text("an{};=/*é \"'\\\n", min_size=1)))
 def test_any_password_can_be_written_in_jaas(users):
     escapes = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})

@@ -65,7 +65,7 @@ def scrape(cluster, path="/metrics", nodes=None):
 
 
 def test_any_text_in_a_label_comes_back_as_it_was():
-    draw = random.Random(random.SystemRandom().random())
+    draw = random.Random(1)
     for _ in range(500):
         text = "".join(draw.choices(['"', "\\", "\n", "n", "{", "}", ",", "=", " ", "#", "é", "\r", "\0"], k=6))
         page = Page()
@@ -183,7 +183,7 @@ def test_other_paths_and_methods_are_refused(cluster):
 @at_limit("server.MAX_CONNECTIONS")
 def test_bad_and_slow_clients_lose_only_their_own_connections(cluster):
     host, port = cluster.metrics[1].removeprefix("http://").split(":")
-    draw, pid = random.Random(random.SystemRandom().random()), cluster.process(1).pid
+    draw, pid = random.Random(1), cluster.process(1).pid
     sent = [b"GET /metrics HTTP/1.1\r\nHost: x\r\nX: " + bytes(1 << 20).replace(b"\0", b"x"), b"GET /met", b""]
     sent += [b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", b"GET /metrics HTTP/1.1\r\nContent-Length: 999999999\r\n\r\n"]
     with ExitStack() as stack:
