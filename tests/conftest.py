@@ -1,5 +1,6 @@
 """Setup for all tests."""
 
+import gc
 import os
 import signal
 import sys
@@ -70,3 +71,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
         if any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
             item.add_marker(pytest.mark.xdist_group(item.path.name))
+
+
+def pytest_collection_finish() -> None:
+    """Keep the garbage collector away from the collected tests. It would stop the threads of a cluster for 0.2 s."""
+    gc.collect()
+    gc.freeze()
