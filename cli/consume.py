@@ -168,6 +168,8 @@ def _print(consumer: "Consumer", arguments: argparse.Namespace, line: Line, last
             wait = arguments.timeout if known else max(arguments.timeout, KNOWN_AFTER)
             patience = min(1.0, heard + wait - time.monotonic())
             if patience <= 0:
+                if not known and not consumer.assignment():
+                    _partitions(arguments)  # raises if the topic is missing: a busy consumer may not have said so yet
                 break
         records = consumer.poll(patience, 500 if left is None else min(left, 500))
         if not records:

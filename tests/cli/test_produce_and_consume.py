@@ -258,6 +258,15 @@ def test_times_choose_what_is_read(run: Run, topic: str) -> None:
     assert read("--since", "1h", "--until", "30m") == []
 
 
+def test_a_missing_topic_is_an_error_also_if_the_timeout_comes_before_the_consumer_says_so(
+    run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("barnabas.cli.consume.KNOWN_AFTER", 0)
+    monkeypatch.setattr("barnabas.cli.consume.TOPIC_TIMEOUT_MS", 0)
+    sentence = "barnabas: there is no topic nothing: create it first, or check its name.\n"
+    assert run("consume", "nothing", "--timeout", 1e-9) == (1, "", sentence)
+
+
 def test_a_topic_or_partition_that_is_not_there(run: Run, topic: str) -> None:
     assert run("consume", "nothing", "--to-end")[2] == (
         "barnabas: there is no topic nothing: create it first, or check its name.\n"
