@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -104,6 +105,37 @@ def filled_log(size: int) -> Log:
     return log
 
 
+class _Timer:
+    def __init__(self, due: float, callback: Callable[[], object]) -> None:
+        self.due, self.callback = due, callback
+
+    def cancel(self) -> None:
+        self.callback = lambda: None
+
+
+class ManualClock:
+    """A scheduler whose time moves only on request, so that no delay of the machine counts against a time limit."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.call_soon = loop.call_soon
+        self._now = 0.0
+        self._timers: list[_Timer] = []
+
+    def time(self) -> float:
+        return self._now
+
+    def call_later(self, delay: float, callback: Callable[[], object]) -> _Timer:
+        self._timers.append(timer := _Timer(self._now + delay, callback))
+        return timer
+
+    def advance(self, ms: int) -> None:
+        self._now += ms / 1000
+        for timer in sorted(self._timers, key=lambda timer: timer.due):
+            if timer.due <= self._now:
+                self._timers.remove(timer)
+                timer.callback()
+
+
 class Opened:
     """A listener in its own node loop."""
 
@@ -118,6 +150,13 @@ class Opened:
         over = threading.Event()
         self.running.do(lambda ctx: self.listener.state.scheduler.call_soon(over.set))
         assert over.wait(LIMIT)
+
+    def advance(self, ms: int) -> None:
+        """Move the manual clock of the listener, and wait until its due timers have run."""
+        clock = self.listener.state.scheduler
+        assert isinstance(clock, ManualClock)
+        self.running.look(lambda ctx: clock.call_soon(clock.advance, ms))
+        self.turn()
 
     def serves(self) -> bool:
         """Return whether another client gets an answer."""
@@ -145,6 +184,7 @@ def opened(
     ends: Ending = Ending.CLOSED,
     host: str = "127.0.0.1",
     login: LoginSettings | None = None,
+    manual_clock: bool = False,
     **limits: int,
 ) -> Iterator[Opened]:
     broker = broker or StandIn()
@@ -152,6 +192,9 @@ def opened(
     view = MetadataView(broker, 1, "cluster", LISTENER)
     make = SocketListener if login is None else partial(LoginListener, login)
     listener = make(f"{host}:0", view, Limits(**limits), log.append)
+    if manual_clock:
+        begin = listener.start
+        listener.start = lambda loop, ready: begin(ManualClock(loop), ready)
     with start(broker, listener=listener, ends=ends, log=log.append) as running:
         place = Opened(listener, running, log)
         place.turn()  # it opens the port

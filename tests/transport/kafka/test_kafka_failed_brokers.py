@@ -24,8 +24,7 @@ from barnabas.transport.kafka.failed_brokers import DOUBT_MS, LISTED_MS, FailedB
 from barnabas.transport.kafka.messages.metadata import MetadataRequest, MetadataRequestTopic
 from barnabas.transport.kafka.metadata_view import MetadataView
 from support.kafka_client import KafkaClient
-from support.kafka_stand_in import LISTENER, Opened, StandIn, opened
-from support.waits import shortest
+from support.kafka_stand_in import LISTENER, Opened, StandIn, opened, soon
 
 OTHER = "tcp://127.0.0.1:2"
 TOPIC = TopicId("AAAAAAAAAAAAAAAAAAAABA")
@@ -98,7 +97,7 @@ def silent(client: KafkaClient, seconds: float = 0.1) -> bool:
 @pytest.fixture
 def scene() -> Iterator[Scene]:
     broker = Pair()
-    with opened(broker) as place:
+    with opened(broker, manual_clock=True) as place:
         yield Scene(place, broker)
 
 
@@ -126,10 +125,13 @@ def test_a_leader_whose_connection_comes_back_is_told_as_before(scene: Scene) ->
 def test_the_wait_ends_also_if_nothing_becomes_of_it(scene: Scene) -> None:
     with scene.place.client() as client:
         scene.drops()
-        first = shortest(lambda: scene.leader(client), times=1)
-        assert first > DOUBT_MS / 1000 * 0.9
-        assert scene.leader(client) == (2, 0, [1, 2])
-        assert shortest(lambda: scene.leader(client)) < first / 2, "the wait is not begun again"
+        header = client.tell(named("led"))
+        assert soon(lambda: bool(scene.place.listener.dispatcher.watching))
+        scene.place.advance(DOUBT_MS - 1)
+        assert silent(client)
+        scene.place.advance(2)
+        assert client.hear(header).topics[0].partitions[0].leader_id == 2
+        assert scene.leader(client) == (2, 0, [1, 2]), "a second wait would never end, because the clock stands still"
 
 
 def test_a_broker_that_died_is_listed_for_a_while_so_that_its_end_and_the_next_leader_are_not_one_answer(

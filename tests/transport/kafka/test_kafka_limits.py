@@ -64,8 +64,9 @@ def _served(place: Opened) -> bool:
 
 
 def test_a_connection_that_asks_for_nothing_is_closed_after_its_time() -> None:
-    with opened(connections_max_idle_ms=200, sweep_ms=20) as place, place.client() as client:
+    with opened(manual_clock=True, connections_max_idle_ms=200, sweep_ms=20) as place, place.client() as client:
         assert client.ask(api_versions.ApiVersionsRequest()).error_code == 0
+        place.advance(201)
         assert client.is_closed()
         assert place.counts("idle")
         assert place.serves()
@@ -73,10 +74,12 @@ def test_a_connection_that_asks_for_nothing_is_closed_after_its_time() -> None:
 
 def test_a_request_that_waits_is_not_idle() -> None:
     silent = StandIn(lambda message: None)
-    with opened(silent, connections_max_idle_ms=300, sweep_ms=10) as place, place.client() as client:
+    with opened(silent, manual_clock=True, connections_max_idle_ms=300, sweep_ms=10) as place, place.client() as client:
         client.tell(fetch_request())
         silent.hear_only(Consume)
         with place.client() as idle:
+            assert place.counts("accepted", 2)
+            place.advance(301)
             assert idle.is_closed(), "which shows that the time is over"
         client.socket.settimeout(0.1)
         with pytest.raises(TimeoutError):

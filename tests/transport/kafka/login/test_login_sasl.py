@@ -41,12 +41,12 @@ FAILED = ErrorCode.SASL_AUTHENTICATION_FAILED
 
 
 @contextmanager
-def sasl(broker=None, **settings):
+def sasl(broker=None, manual_clock=False, **settings):
     broker = broker or StandIn()
     broker.image.level = 2
     broker.image.apply(USERS, broker.image.end)
     defaults = {"mechanisms": MECHANISMS, "users": {"bob": PASSWORD}, "failure_delay_ms": 0}
-    with opened(broker, login=LoginSettings(**defaults | settings)) as place:
+    with opened(broker, login=LoginSettings(**defaults | settings), manual_clock=manual_clock) as place:
         yield place
         assert place.listener.state.counters.failed == 0
         assert PASSWORD not in " ".join(place.log)
@@ -284,10 +284,11 @@ def test_strangers_cannot_take_the_memory_of_known_clients():
 
 @at_limit("LoginSettings.login_ms")
 def test_a_client_that_does_not_log_in_loses_its_connection():
-    with sasl(login_ms=1000) as place, place.client() as known:
+    with sasl(manual_clock=True, login_ms=1000) as place, place.client() as known:
         log_in(known, "PLAIN", "bob", PASSWORD)
         with place.client() as stranger:
             stranger.ask(ApiVersionsRequest())
+            place.advance(1000)
             assert stranger.is_closed()
         assert logged(place, "has not logged in within 1 s")
         assert writes(known)
@@ -315,19 +316,10 @@ def test_the_connections_of_a_deleted_user_end(again):
 
 
 def test_a_session_ends_unless_the_client_logs_in_again():
-    with sasl(reauth_ms=60_000) as place, place.client() as client, place.client() as lazy:
+    with sasl(manual_clock=True, reauth_ms=60_000) as place, place.client() as client, place.client() as lazy:
         for each in (client, lazy):
             assert log_in(each, "SCRAM-SHA-256", "alice", PASSWORD).session_lifetime_ms == 60_000
-        state = place.listener.state
-        loop = state.scheduler
-
-        class Later:
-            call_soon, call_later = loop.call_soon, loop.call_later
-
-            def time(self):
-                return loop.time() + 61
-
-        state.scheduler = Later()
+        place.advance(61_000)
         assert log_in(client, "SCRAM-SHA-256", "alice", PASSWORD).error_code == 0
         assert writes(client)
         with pytest.raises(Closed):

@@ -158,10 +158,12 @@ def test_damaged_bytes_end_only_their_connection(authority):
 
 def test_a_stalled_handshake_counts_as_a_connection_until_its_time_is_over(authority):
     settings = LoginSettings(authority.server_contexts(), login_ms=700)
-    with opened(login=settings, max_connections=1) as place, place.client() as stalled:
+    with opened(login=settings, manual_clock=True, max_connections=1) as place, place.client() as stalled:
         stalled.send(hello(authority)[:-1])
         with place.client() as second:
-            assert second.is_closed() and stalled.is_closed()
+            assert second.is_closed()
+        place.advance(700)
+        assert stalled.is_closed()
         assert logged(place, "the TLS handshake was not complete after 0.7 s")
         assert place.listener.state.counters.refused == 1
 
