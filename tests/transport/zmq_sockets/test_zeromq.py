@@ -24,6 +24,7 @@ from barnabas.actors.messages.brokers import HeartbeatReply
 from barnabas.actors.messages.envelope import VERSION, PeerBack, PeerGone, Reborn
 from barnabas.actors.messages.metadata import MetadataUpdate
 from barnabas.transport.node_loop import UNDECODABLE_FILE
+from barnabas.transport.zmq_sockets import peers
 from barnabas.transport.zmq_sockets.options import new_context, new_socket
 from barnabas.transport.zmq_sockets.peers import Peer
 from barnabas.transport.zmq_sockets.send_budget import MAX_AGE, MAX_FRAME, MAX_MESSAGE, PEER_BYTES, Counters
@@ -319,7 +320,8 @@ def test_more_bytes_than_the_budget_of_a_peer_are_dropped_and_counted() -> None:
         assert counters.over_budget == 200 - PEER_BYTES // MIB
 
 
-def test_what_has_waited_for_too_long_is_dropped_and_counted() -> None:
+def test_what_has_waited_for_too_long_is_dropped_and_counted(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(peers, "MAX_AGE", MAX_AGE)
     with unconnected() as (peer, counters):
         peer.send([b"x"], 1, 0.0)
         peer.send([b"x"], 1, 0.5)
@@ -330,7 +332,8 @@ def test_what_has_waited_for_too_long_is_dropped_and_counted() -> None:
         assert peer.waiting
 
 
-def test_waiting_messages_expire_by_themselves() -> None:
+def test_waiting_messages_expire_by_themselves(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(peers, "MAX_AGE", MAX_AGE)
     with start() as client:
         client.say(Address(f"{NOWHERE}/broker"), beat(1))
         while client.look(lambda ctx: client.shell.counters.expired) == 0:
@@ -444,7 +447,7 @@ def test_a_pause_is_no_death() -> None:
 def test_closing_or_unwatching_gives_no_false_hint() -> None:
     with start(bind=ANY_PORT) as server, start(watch=[server.endpoint]) as watcher:
         watcher.ask(server.broker)
-        watcher.do(lambda ctx: watcher.shell.unwatch(server.endpoint))
+        watcher.look(lambda ctx: watcher.shell.unwatch(server.endpoint))
         server.end()
         watcher.do(lambda ctx: ctx.set_timer(Later(), int(5_000 * KNOCK_EVERY)))
         watcher.box.timers.get(timeout=LIMIT)
