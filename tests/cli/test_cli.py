@@ -257,9 +257,7 @@ def test_what_is_produced_is_consumed(cluster: Home) -> None:
     assert (sorted(read.out.splitlines()), read.code) == (["a=1", "a=3", "b=2", "c="], 0)
     rows = [
         json.loads(line)
-        for line in cluster.barnabas(
-            "consume", "lines", "--offset", "earliest", "--timeout", 1, "--json"
-        ).out.splitlines()
+        for line in cluster.barnabas("consume", "lines", "--offset", "earliest", "--to-end", "--json").out.splitlines()
     ]
     assert [row["value"] for row in rows if row["key"] == "a"] == ["1", "3"]
     place = next(row for row in rows if row["value"] == "3")

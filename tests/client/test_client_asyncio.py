@@ -27,6 +27,7 @@ from barnabas.client.errors import (
     UnknownTopic,
 )
 from support.client_runtime import WorldRuntime
+from support.loop_clock import skip_ms
 from support.worlds.client_world import ClientWorld
 
 T = TypeVar("T")
@@ -141,21 +142,15 @@ def test_the_loop_goes_on_while_a_send_waits_for_room_and_the_send_fails_in_word
     world.lead("t", 0, -1, tell=False)
 
     async def main() -> None:
-        producer = producer_in(world, buffer_bytes=1_000, max_block_ms=100)
+        producer = producer_in(world, buffer_bytes=1_000, max_block_ms=10_000)
         await producer.send("t", b"x" * 800, partition=0)
-        ticks = 0
-
-        async def tick() -> None:
-            nonlocal ticks
-            while True:
-                ticks += 1
-                await asyncio.sleep(0)
-
-        ticking = asyncio.create_task(tick())
+        waiting = asyncio.create_task(producer.send("t", b"x" * 800, partition=0))
+        for _ in range(100):
+            await asyncio.sleep(0)
+        assert not waiting.done()
+        skip_ms(10_000)
         with pytest.raises(BufferFull, match="is the cluster reachable"):
-            await producer.send("t", b"x" * 800, partition=0)
-        assert ticks > 100
-        ticking.cancel()
+            await waiting
         await producer.close(0.05)
         with pytest.raises(Closed):
             await producer.send("t", b"x")

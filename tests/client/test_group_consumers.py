@@ -12,6 +12,7 @@ import pytest
 
 from barnabas import Admin, AsyncAdmin, AsyncConsumer, Cluster, Consumer
 from barnabas.actors.clients import leader_assignor
+from barnabas.actors.clients.consumer import ConsumerActor, TopicDue
 from barnabas.actors.groups.records import grouped
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.groups import Plan, PlanShare, PlanTask
@@ -209,8 +210,19 @@ def test_the_oldest_member_may_assign(
             assert asked == {"oldest"}
 
 
-def test_a_topic_that_is_missing_is_told_once_and_read_when_it_is_there(cluster: Cluster, group: str) -> None:
-    name = f"topic-{next(NAMES)}"
+def test_a_topic_that_is_missing_is_told_once_and_read_when_it_is_there(
+    cluster: Cluster, group: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    name, on_timer = f"topic-{next(NAMES)}", ConsumerActor.on_timer
+
+    def due_after_the_answer(actor, timer, ctx):
+        """Without an answer of the broker, the error would be NoBrokers."""
+        if isinstance(timer, TopicDue) and not actor.leadership.answered_about(name):
+            ctx.set_timer(timer, 10)
+        else:
+            on_timer(actor, timer, ctx)
+
+    monkeypatch.setattr(ConsumerActor, "on_timer", due_after_the_answer)
     with cluster.consumer(name, group=group, topic_timeout_ms=300) as consumer:
         with pytest.raises(UnknownTopic, match=name):
             read(consumer, 1)

@@ -13,6 +13,7 @@ from barnabas import Cluster
 from barnabas.cli.main import main
 from barnabas.client import AsyncAdmin, ErrorCode
 from barnabas.client.errors import Refused
+from barnabas.client.internals import quorum_core
 from barnabas.cluster.config import ClusterConfig, local
 from barnabas.cluster.config.loading import load
 from barnabas.cluster.config.shipped import CONFIGS
@@ -68,14 +69,23 @@ def test_the_active_controller_is_replaced_and_another_node_may_fail_afterwards(
         assert read(cluster, "orders", 60) == list(range(60))
 
 
+@contextmanager
+def short_waits() -> Iterator[None]:
+    """A change that cannot succeed is refused soon. Unlike a short timeout, this leaves each request its time."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(quorum_core, "ABSENT_S", 0.2)
+        patch.setattr(quorum_core, "HELD_MS", 250)
+        yield
+
+
 def test_an_edited_file_adds_observers_and_only_calls_change_the_voters(tmp_path: Path, capsys: Capture) -> None:
     with threads(tmp_path, local(1)) as cluster, cluster.admin() as admin:
         with refused(ErrorCode.INVALID_REQUEST, "the last voter"):
             admin.remove_controller(1)
         with refused(ErrorCode.DUPLICATE_VOTER, "a voter already"):
             admin.add_controller(1)
-        with refused(ErrorCode.OPERATION_NOT_ATTEMPTED, "start it first"):
-            admin.add_controller(2, timeout=0.5)
+        with refused(ErrorCode.OPERATION_NOT_ATTEMPTED, "start it first"), short_waits():
+            admin.add_controller(2)
     with threads(tmp_path) as cluster, cluster.admin() as admin:
         assert list(voters(cluster)) == [1]
         assert voter_advice(cluster.formatted)[3] == "controller 3 does not vote: run `barnabas controller add 3`"
@@ -99,8 +109,8 @@ def test_an_edited_file_adds_observers_and_only_calls_change_the_voters(tmp_path
         admin.remove_controller(3)  # the state after an interruption between the two steps of a replacement
         assert (admin.replace_controller(3), admin.replace_controller(3)) == (True, False)
         cluster.kill(3)
-        with refused(ErrorCode.OPERATION_NOT_ATTEMPTED, "no majority"):
-            admin.remove_controller(2, timeout=1)
+        with refused(ErrorCode.OPERATION_NOT_ATTEMPTED, "no majority"), short_waits():
+            admin.remove_controller(2)
         assert list(voters(cluster)) == [1, 2, 3]
     with pytest.raises(ClusterRefused, match=r"the configuration lacks \[2, 3\]"):
         threads(tmp_path, local(1)).start()

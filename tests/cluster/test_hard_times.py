@@ -97,7 +97,9 @@ def test_a_stopped_follower_costs_neither_records_nor_memory(cluster: Cluster) -
             for chunk in range(20):
                 producer.send_many("stopped", ((b"%d" % (chunk * 2_000 + i), bytes(1_000)) for i in range(2_000)))
             producer.flush(60)  # once the follower has left the in-sync replicas
-        assert cluster.isr("stopped", 0) == sorted({*cluster.nodes} - {follower})
+        assert follower not in cluster.isr("stopped", 0)
+        others = sorted({*cluster.nodes} - {follower})
+        assert eventually(lambda: cluster.isr("stopped", 0) == others, 60)  # the other follower may lag for a moment
         assert memory(cluster.process(leader).pid) - before < 100 * MB
     finally:
         cluster.resume(follower)

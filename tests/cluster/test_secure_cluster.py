@@ -96,8 +96,10 @@ def refusal(access):
 
 
 def test_a_client_without_an_access_file_is_told_so(cluster):
-    with Admin(cluster.bootstrap) as admin, pytest.raises(NoBrokers, match="has no access file"):
-        admin.list_topics(timeout=2)
+    with Admin(cluster.bootstrap) as admin:
+        assert eventually(lambda: admin._runtime._leadership.why_silent, 30), "a node has refused the client"
+        with pytest.raises(NoBrokers, match="has no access file"):
+            admin.list_topics(timeout=0.1)
 
 
 @pytest.mark.long

@@ -14,6 +14,7 @@ from barnabas import __version__
 from barnabas.actors.messages.envelope import VERSION
 from barnabas.client import Admin
 from barnabas.client.errors import NoBrokers
+from support.real_clusters import eventually
 from support.shells import ANY_PORT, LIMIT, start
 
 
@@ -62,8 +63,10 @@ def later_release() -> Iterator[str]:
 
 
 def test_a_client_names_both_versions() -> None:
-    with later_release() as place, Admin(place) as admin, pytest.raises(NoBrokers) as refused:
-        admin.list_topics(timeout=1.0)
+    with later_release() as place, Admin(place) as admin:
+        assert eventually(lambda: admin._runtime._leadership.why_silent, LIMIT), "the node has answered"
+        with pytest.raises(NoBrokers) as refused:
+            admin.list_topics(timeout=0.1)
     assert str(refused.value) == (
         f"this client cannot talk to the node at tcp://{place}: it runs Barnabas 9.0.0, and this is Barnabas "
         f"{__version__}. "

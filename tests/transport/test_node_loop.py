@@ -58,8 +58,7 @@ def silent(*_: object) -> None:
 def test_timers_fire_in_the_order_of_their_deadlines_and_not_too_early() -> None:
     with start() as node:
         began = node.look(lambda ctx: ctx.now)
-        for number, delay in enumerate((40, 1, 20)):
-            node.do(lambda ctx, number=number, delay=delay: ctx.set_timer(Tick(number), delay))
+        node.do(lambda ctx: [ctx.set_timer(Tick(number), delay) for number, delay in enumerate((40, 1, 20))])
         assert [node.box.timers.get(timeout=LIMIT) for _ in range(3)] == [Tick(1), Tick(2), Tick(0)]
         assert node.look(lambda ctx: ctx.now) >= began + 40
 
@@ -197,9 +196,9 @@ def test_a_slow_handler_is_reported_by_what_it_was_given() -> None:
     hold = threading.Event()
     with start(on_slow=lambda what, seconds: reports.put((what, seconds))) as node:
         node.do(lambda ctx: hold.wait(0.05))
-        what, seconds = reports.get(timeout=LIMIT)
-        assert what == "Do"
-        assert seconds >= 0.05
+        while (report := reports.get(timeout=LIMIT))[0] != "Do":
+            pass  # on a busy machine any handler can be slow
+        assert report[1] >= 0.05
 
 
 # --- Beginning and ending ---

@@ -240,7 +240,11 @@ async def test_a_node_that_dies_before_anybody_is_connected_is_refused_after_one
     await on.listen()
     await on.die()
     await on.lets_in()
-    await asyncio.sleep(0.02)  # the time between two connection attempts
+
+    async def noticed() -> bool:
+        return not any(target.listens for target in on.proxy._targets.values())
+
+    await until(noticed)
     assert not await on.lets_in()
 
 
