@@ -218,8 +218,10 @@ def test_slow_clients_lose_their_connections_but_a_slow_handler_does_not(play):
     play(script)
 
 
-@at_limit("http_server.MAX_CONNECTIONS", memory_mib=192)  # with TLS, asyncio's buffers for the clients take 64 MiB
+@at_limit("http_server.MAX_CONNECTIONS", memory_mib=192)
 def test_a_new_client_takes_the_place_of_the_slowest(play):
+    """With TLS, asyncio's buffers for the clients take 64 MiB of the cap."""
+
     async def script(scene):
         busy = await scene.client(request("/wait"))
         slow = [await scene.client(b"GET /") for _ in range(MAX_CONNECTIONS - 1)]

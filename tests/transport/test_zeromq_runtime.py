@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
+import timeit
 
 import pytest
 
@@ -17,7 +18,6 @@ from barnabas.client import Admin, Producer
 from barnabas.client.errors import BarnabasError, ForkedClient, NoBrokers
 from barnabas.client.zeromq_runtime import ZeroMqRuntime
 from support.shells import ANY_PORT, LIMIT, Do, Mailbox, Shout, beat, start
-from support.waits import shortest
 
 NOWHERE = "127.0.0.1:1"
 
@@ -48,8 +48,8 @@ def test_closing_waits_for_nobody_and_leaves_no_thread() -> None:
 
     before = threading.active_count()
     with Admin(NOWHERE) as admin:
-        waited = shortest(unanswered, times=1)
-    assert shortest(open_and_close) < waited
+        waited = timeit.timeit(unanswered, number=1)
+    assert min(timeit.repeat(open_and_close, number=1, repeat=5)) < waited
     assert threading.active_count() == before
 
 

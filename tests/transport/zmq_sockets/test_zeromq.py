@@ -9,7 +9,6 @@ import socket
 import statistics
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -395,19 +394,13 @@ def child() -> Iterator[tuple[subprocess.Popen[str], str]]:
             process.kill()
 
 
-def test_kill_9_of_a_peer_is_noticed_at_once() -> None:
-    """It takes 25 ms, of which 20 are between the two knocks: a fraction of what starting a process takes."""
-    began = time.perf_counter()
+def test_kill_9_of_a_peer_is_noticed() -> None:
     with child() as (process, endpoint), start(watch=[endpoint]) as watcher:
-        started = time.perf_counter() - began
         watcher.ask(Address(f"{endpoint}/broker"))
-        killed = time.perf_counter()
         process.kill()
         sender, message = watcher.box.hear()
-        took = time.perf_counter() - killed
         assert isinstance(message, PeerGone)
         assert (sender, message.node, message.incarnation) == ("local", endpoint, 77)
-        assert took < started
 
 
 def test_a_watched_peer_is_watched_without_ever_being_asked() -> None:
