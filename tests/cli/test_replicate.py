@@ -23,7 +23,7 @@ def test_one_command_gives_all_topics_their_replicas_but_those_that_want_few(cap
         admin.create_topic("scratch", 1, 1, {"min.insync.replicas": "1"})
         admin.set_group_offsets("billing", {("orders", 0): 0})
         before = {"__consumer_offsets": {1}, "orders": {1}, "scratch": {1}}
-        eventually(lambda: "__consumer_offsets, orders could have 3 replicas" in run("cluster", "describe"))
+        assert eventually(lambda: "__consumer_offsets, orders could have 3 replicas" in run("cluster", "describe"))
 
         assert "4 replicas need 4 brokers" in run("reassign", "replicate", "--to", "4", code=1)
         assert "no topic order:" in run("reassign", "replicate", "--topic", "order", code=1)
@@ -34,9 +34,9 @@ def test_one_command_gives_all_topics_their_replicas_but_those_that_want_few(cap
         said = run("reassign", "replicate")
         assert "of their own: scratch;" in said
         assert "one replica may still acknowledge a write to __consumer_offsets, orders" in said
-        eventually(lambda: replicas() == before | {"__consumer_offsets": {3}, "orders": {3}})
-        eventually(lambda: json.loads(run("cluster", "describe", "--json"))["few_replicas"] == [])
-        eventually(lambda: "nothing to do" in run("reassign", "replicate", "--to", "2"))
+        assert eventually(lambda: replicas() == before | {"__consumer_offsets": {3}, "orders": {3}})
+        assert eventually(lambda: json.loads(run("cluster", "describe", "--json"))["few_replicas"] == [])
+        assert eventually(lambda: "nothing to do" in run("reassign", "replicate", "--to", "2"))
 
         run("reassign", "replicate", "--topic", "scratch")
-        eventually(lambda: replicas()["scratch"] == {3})
+        assert eventually(lambda: replicas()["scratch"] == {3})

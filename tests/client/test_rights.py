@@ -41,7 +41,7 @@ class User:
         """Wait until all brokers have the last change."""
         end = self.operator.describe_cluster().offset
         for node in self._cluster.formatted.config.brokers:
-            eventually(lambda node=node: self._offset_of(node.id) >= end)
+            assert eventually(lambda node=node: self._offset_of(node.id) >= end)
 
     def _offset_of(self, broker):
         return self.operator._query(ListQuotas(0), 10, lambda answer: answer.offset, broker).wait()
@@ -66,7 +66,7 @@ def test_a_producer_names_each_missing_acl(cluster, user):
         with pytest.raises(NotAuthorized, match="may not WRITE topic 'salaries'"):
             refused.result()
     cause = f"User:{user.name} at 127.0.0.1 may not WRITE topic 'salaries': no ACL allows it"
-    eventually(lambda: any(cause in path.read_text() for path in cluster.directory.glob("*/events.jsonl")))
+    assert eventually(lambda: any(cause in path.read_text() for path in cluster.directory.glob("*/events.jsonl")))
 
 
 def test_a_member_needs_its_group_and_a_pattern_finds_only_visible_topics(user):

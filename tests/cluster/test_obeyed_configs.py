@@ -97,7 +97,7 @@ def test_the_listener_obeys_its_configs(cluster):
         assert client.ask(joining).error_code == ErrorCode.UNSUPPORTED_VERSION
         assert sum(len(topic.partitions) for topic in client.ask(DescribeTopicPartitionsRequest()).topics) == 1
         assert client.metadata("new").error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-        eventually(lambda: not client.metadata("new", create=False).error_code)
+        assert eventually(lambda: not client.metadata("new", create=False).error_code)
 
 
 @at_limit("configs.MAX_DESCRIBED_BROKERS")

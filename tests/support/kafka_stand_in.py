@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -35,6 +34,7 @@ from barnabas.transport.kafka.metadata_view import MetadataView, uuid_of
 from barnabas.transport.kafka.socket_listener import SocketListener
 from barnabas.transport.node_loop import Ending
 from support.kafka_client import KafkaClient, batch
+from support.real_clusters import eventually
 from support.shells import LIMIT, Mailbox, Running, start
 
 TOPIC = TopicId("AAAAAAAAAAAAAAAAAAAAAw")
@@ -165,17 +165,7 @@ class Opened:
 
     def counts(self, name: str, least: int = 1) -> bool:
         """Wait until this number of connections is counted. Return whether that happened."""
-        return soon(lambda: getattr(self.listener.state.counters, name) >= least)
-
-
-def soon(true: Callable[[], bool], seconds: float = 15.0) -> bool:
-    """Wait for a change by another thread, which sends no notification."""
-    end = time.monotonic() + seconds
-    while not true():
-        if time.monotonic() > end:
-            return False
-        time.sleep(0.005)
-    return True
+        return eventually(lambda: getattr(self.listener.state.counters, name) >= least)
 
 
 @contextmanager

@@ -96,12 +96,12 @@ def home(directory: Path) -> Iterator[Home]:
             os.kill(process.pid, signal.SIGKILL)
 
 
-def eventually(condition: object, timeout: float = 10.0) -> bool:
-    """Wait until the condition holds. Return False after the time limit."""
+def eventually(condition: object, timeout: float = 20.0) -> bool:
+    """Wait until the condition holds. Return False after the time limit, so assert the result."""
     assert callable(condition)
     deadline = time.monotonic() + timeout
     while not condition():
         if time.monotonic() > deadline:
             return False
-        time.sleep(0.02)
+        time.sleep(0.01)
     return True

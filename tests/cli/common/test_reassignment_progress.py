@@ -5,7 +5,6 @@ stop nodes use a cluster of processes.
 """
 
 import json
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from barnabas.cli.main import main
 from barnabas.client import Admin
 from barnabas.client.reassignment_plans import effect_of, plan_of
 from barnabas.cluster import Cluster
-from support.real_clusters import home
+from support.real_clusters import eventually, home
 
 Said = tuple[int, str, str]
 Commands = Callable[..., Said]
@@ -48,13 +47,6 @@ def type_(cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> Commands:
 def replicas(admin: Admin, topic: str) -> list[list[int]]:
     [picture] = admin.describe_topics([topic])
     return [part.replicas for part in picture.partitions]
-
-
-def until(true: Callable[[], bool], seconds: float = 20.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not true():
-        assert time.monotonic() < deadline, "it did not come to that"
-        time.sleep(0.05)
 
 
 # --- Topics and configs
@@ -151,7 +143,7 @@ def test_what_cannot_be_is_refused_in_one_sentence(
         admin.create_topic("refused", 1)
         admin.create_topic("everywhere", 1, 5)
         with cluster.consumer("refused", group="some"):  # creates the topic for groups
-            until(lambda: "__consumer_offsets" in admin.list_topics())
+            assert eventually(lambda: "__consumer_offsets" in admin.list_topics())
     got, _, err = type_(*words)
     assert (got, err.count("\n")) == (code, 1)
     assert err.startswith(f"barnabas: {sentence}"), err
@@ -198,8 +190,8 @@ def test_preferred_leaders_lead_again(admin: Admin, cluster: Cluster, type_: Com
     admin.create_topic("preferred", 1)
     first = cluster.leader("preferred", 0)
     cluster.kill(first)
-    until(lambda: cluster.leader("preferred", 0) not in (-1, first))
-    until(lambda: type_("elect-leaders")[1].endswith("is down or not in sync\n"))
+    assert eventually(lambda: cluster.leader("preferred", 0) not in (-1, first))
+    assert eventually(lambda: type_("elect-leaders")[1].endswith("is down or not in sync\n"))
     cluster.restart(first)
     cluster.await_isr("preferred")
     code, out, err = type_("elect-leaders", "preferred:0")
@@ -215,16 +207,16 @@ def test_preferred_leaders_lead_again(admin: Admin, cluster: Cluster, type_: Com
 def test_an_unclean_election_says_first_what_it_costs(admin: Admin, cluster: Cluster, type_: Commands) -> None:
     admin.create_topic("given-up", 1, 1, {"min.insync.replicas": "1"})
     admin.reassign({("given-up", 0): [4, 5]})
-    until(lambda: replicas(admin, "given-up") == [[4, 5]])
+    assert eventually(lambda: replicas(admin, "given-up") == [[4, 5]])
     cluster.await_isr("given-up")
     with cluster.producer(linger_ms=0) as producer:
         producer.send("given-up", b"kept").result(10)
         cluster.kill(5)
-        until(lambda: cluster.isr("given-up", 0) == [4])
+        assert eventually(lambda: cluster.isr("given-up", 0) == [4])
         producer.send("given-up", b"lost").result(10)
     cluster.kill(4)
     cluster.restart(5)
-    until(lambda: cluster.leader("given-up", 0) == -1)
+    assert eventually(lambda: cluster.leader("given-up", 0) == -1)
     code, out, err = type_("elect-leaders", "given-up:0", "--unclean")
     assert (code, err) == (1, "nothing was changed: repeat the command with --yes to elect these leaders\n")
     first, *rest = out.splitlines()
@@ -233,7 +225,7 @@ def test_an_unclean_election_says_first_what_it_costs(admin: Admin, cluster: Clu
     assert rest[1].startswith("  all records below offset ")  # 0, or 1 if the replica knew the newer high watermark
     assert cluster.leader("given-up", 0) == -1
     assert type_("elect-leaders", "given-up:0", "--unclean", "--yes")[0] == 0
-    until(lambda: cluster.leader("given-up", 0) == 5)
+    assert eventually(lambda: cluster.leader("given-up", 0) == 5)
     cluster.restart(4)
     cluster.await_isr("given-up")
     with cluster.consumer("given-up") as consumer:
@@ -247,7 +239,7 @@ def test_a_plan_from_python_moves_what_it_says(admin: Admin) -> None:
     effect = effect_of(picture, plan)
     assert 0 < effect.moved <= effect.replicas
     assert admin.reassign(plan) == []
-    until(lambda: not admin.reassignments())
+    assert eventually(lambda: not admin.reassignments())
     assert {broker for members in replicas(admin, "planned") for broker in members} == {1, 2}
 
 

@@ -126,7 +126,7 @@ def test_a_controller_without_a_byte_left_for_its_log_ends_and_others_go_on(
     leader = cluster.leader("orders", 0)
     injector.inject(NodeFault("fill-disk", leader))  # this fault also takes the space that the node has reserved
     cluster.create_topic("needs-a-metadata-record", replication=2)
-    eventually(lambda: leader not in injector.alive())
+    assert eventually(lambda: leader not in injector.alive())
     with cluster.producer() as producer:
         for _ in range(10):
             producer.send("orders", b"x", partition=0).result(20)

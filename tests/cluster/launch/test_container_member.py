@@ -147,7 +147,7 @@ def test_the_first_voter_founds_a_cluster_only_when_all_others_are_empty(monkeyp
     with ThreadPoolExecutor() as pool:
         try:
             first, second = (pool.submit(first_contact.await_cluster, config, node, say) for node in config.nodes[:2])
-            eventually(lambda: any("for node 3 to start" in sentence for sentence in said))
+            assert eventually(lambda: any("for node 3 to start" in sentence for sentence in said))
             assert not first.done()
             pool.submit(first_contact.await_cluster, config, config.node(3), say)
             assert first.result(60) is None
@@ -177,7 +177,7 @@ def test_the_pods_of_the_stateful_set_form_a_cluster_and_an_empty_one_gets_a_new
         def await_vote(pod, process):
             assert any(f"node {pod} votes" in line for line in process.stdout)
             for path in re.findall(r"path: (/health/\w+)", STATEFUL_SET):
-                eventually(lambda path=path: is_ok(f"http://{metrics[pod]}{path}"))
+                assert eventually(lambda path=path: is_ok(f"http://{metrics[pod]}{path}"))
 
         pods = [start(pod, pod) for pod in range(3)]
         for pod, process in enumerate(pods):
@@ -192,7 +192,7 @@ def test_the_pods_of_the_stateful_set_form_a_cluster_and_an_empty_one_gets_a_new
             await_vote(0, start(0, "empty"))
             voters = admin.describe_quorum().voters
             assert {voter.id: voter.directory_id in before for voter in voters} == {0: False, 1: True, 2: True}
-            eventually(lambda: [log.end for log in admin.describe_logs(0)] == [1])
+            assert eventually(lambda: [log.end for log in admin.describe_logs(0)] == [1])
 
 
 def is_ok(url):

@@ -14,7 +14,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
@@ -36,6 +35,7 @@ from barnabas.storage.disk.syncfs import (
     unwritten_bytes,
 )
 from barnabas.storage.disk.unsynced import REPLACING
+from support.real_clusters import eventually
 
 
 class Broken(System):
@@ -581,21 +581,14 @@ def test_the_space_of_a_large_file_is_freed_after_its_deletion_and_elsewhere(tmp
     try:
         disk.delete("d/large")
         assert disk.list("d") == ["small"]
-        wait_for(lambda: os.fstat(held).st_size <= 16 << 20)  # deleted in slices
+        assert eventually(lambda: os.fstat(held).st_size <= 16 << 20)  # deleted in slices
         disk.append("e/large", bytes(2 << 20))
         disk.delete("e")
         assert disk.list("") == ["d/"]
     finally:
         disk.close()
         os.close(held)
-    wait_for(lambda: not any(thread.name.startswith("reap") for thread in threading.enumerate()))
-
-
-def wait_for(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 20
-    while not condition():
-        assert time.monotonic() < deadline, "not within 20 s"
-        time.sleep(0.01)
+    assert eventually(lambda: not any(thread.name.startswith("reap") for thread in threading.enumerate()))
 
 
 @pytest.mark.parametrize("change", ["mkdir", "rename", "unlink"])

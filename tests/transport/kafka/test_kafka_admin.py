@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -24,6 +23,7 @@ from barnabas.transport.kafka.messages import (
     list_partition_reassignments,
 )
 from support.kafka_client import KafkaClient, batch
+from support.real_clusters import eventually
 
 NONE, OUT_OF_RANGE, UNKNOWN_TOPIC, INVALID_PARTITIONS, INVALID_CONFIG, INVALID_REQUEST = 0, 1, 3, 37, 40, 42
 TOPIC, BROKER, GROUP = 2, 4, 32
@@ -44,13 +44,6 @@ def cluster(request) -> Iterator[Cluster]:
 def client(cluster: Cluster) -> Iterator[KafkaClient]:
     with KafkaClient(cluster.kafka) as connected:
         yield connected
-
-
-def until(true: Callable[[], bool], seconds: float = 20.0) -> None:
-    end = time.monotonic() + seconds
-    while not true():
-        assert time.monotonic() < end, "it comes true soon"
-        time.sleep(0.01)
 
 
 def described(
@@ -118,12 +111,12 @@ def test_what_has_no_configs_is_refused(client: KafkaClient) -> None:
 
 def test_configs_are_altered_one_by_one(client: KafkaClient) -> None:
     assert altered(client, TOPIC, "admin", ("retention.ms", 0, "1000000"), ("cleanup.policy", 2, "compact")) == NONE
-    until(lambda: described(client, TOPIC, "admin")["retention.ms"].value == "1000000")
+    assert eventually(lambda: described(client, TOPIC, "admin")["retention.ms"].value == "1000000")
     configs = described(client, TOPIC, "admin")
     assert configs["retention.ms"].config_source == DYNAMIC_TOPIC
     assert sorted(configs["cleanup.policy"].value.split(",")) == ["compact", "delete"]
     assert altered(client, TOPIC, "admin", ("retention.ms", 1, None), ("cleanup.policy", 1, None)) == NONE
-    until(lambda: described(client, TOPIC, "admin")["retention.ms"].config_source == DEFAULT)
+    assert eventually(lambda: described(client, TOPIC, "admin")["retention.ms"].config_source == DEFAULT)
     assert altered(client, TOPIC, "admin", ("retention.ms", 0, "5"), only_asked=True) == NONE
     assert described(client, TOPIC, "admin")["retention.ms"].config_source == DEFAULT
     assert altered(client, TOPIC, "admin", ("retention.ms", 0, "soon")) == INVALID_CONFIG
@@ -137,7 +130,7 @@ def test_configs_are_altered_one_by_one(client: KafkaClient) -> None:
 def test_configs_of_brokers_are_altered_while_they_run_unless_the_file_has_them(client: KafkaClient) -> None:
     name = "follower.replication.throttled.rate"
     assert altered(client, BROKER, "1", (name, 0, "1000000000")) == NONE
-    until(lambda: described(client, BROKER, "1")[name].config_source == DYNAMIC_BROKER)
+    assert eventually(lambda: described(client, BROKER, "1")[name].config_source == DYNAMIC_BROKER)
     assert altered(client, BROKER, "1", (name, 1, None)) == NONE
     assert altered(client, BROKER, "1", ("max.connections", 0, "5")) == INVALID_REQUEST
 
@@ -151,9 +144,9 @@ def test_the_older_way_to_alter_takes_back_what_is_not_named(client: KafkaClient
         return error
 
     assert alter(retention_ms="2000000", segment_ms="3000000") == NONE
-    until(lambda: described(client, TOPIC, "admin")["segment.ms"].value == "3000000")
+    assert eventually(lambda: described(client, TOPIC, "admin")["segment.ms"].value == "3000000")
     assert alter(retention_ms="2000001") == NONE
-    until(lambda: described(client, TOPIC, "admin")["retention.ms"].value == "2000001")
+    assert eventually(lambda: described(client, TOPIC, "admin")["retention.ms"].value == "2000001")
     assert described(client, TOPIC, "admin")["segment.ms"].config_source == DEFAULT
     assert alter() == NONE
 
@@ -239,7 +232,7 @@ def test_replicas_are_moved_and_moves_are_listed(client: KafkaClient) -> None:
     assert move("moves", None) == 85, "there is no move to cancel"
     assert move("moves", [9]) == 39
     assert move("moves", target) == NONE
-    until(lambda: client.metadata("moves").partitions[0].replica_nodes == target)
+    assert eventually(lambda: client.metadata("moves").partitions[0].replica_nodes == target)
     listed = client.ask(list_partition_reassignments.ListPartitionReassignmentsRequest(topics=None))
     assert (listed.error_code, listed.error_message) == (NONE, None)
     assert "moves" not in [topic.name for topic in listed.topics]
@@ -285,7 +278,7 @@ def test_the_size_of_each_log_is_told(cluster: Cluster, client: KafkaClient, ver
     [topic] = found.topics
     assert topic.name == "admin"
     assert [place.partition_index for place in topic.partitions] == [0, 1]
-    until(
+    assert eventually(
         lambda: (
             client.ask(describe_log_dirs.DescribeLogDirsRequest(wanted), version)
             .results[0]

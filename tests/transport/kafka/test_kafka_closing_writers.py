@@ -18,7 +18,8 @@ from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, write_request
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
 from support.kafka_client import batch, produce_request, values
-from support.kafka_stand_in import Opened, StandIn, fetch_request, opened, soon
+from support.kafka_stand_in import Opened, StandIn, fetch_request, opened
+from support.real_clusters import eventually
 
 WORDS = [b"%d" % number for number in range(200)]
 
@@ -62,7 +63,7 @@ def test_whole_requests_before_the_end_of_a_connection_reach_the_broker_in_order
                     client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 client.socket.close()
         assert written_before_the_end(broker) == WORDS
-        assert soon(lambda: place.listener.state.budget.buffered == 0)
+        assert eventually(lambda: place.listener.state.budget.buffered == 0)
 
 
 def test_a_fetch_that_waits_does_not_hold_back_the_last_requests() -> None:
@@ -100,6 +101,8 @@ def test_producers_without_acknowledgements_lose_nothing_when_they_close() -> No
             del producer
         reader = kafka.Consumer({"bootstrap.servers": cluster.kafka, "group.id": "reader"})
         try:
-            assert soon(lambda: reader.get_watermark_offsets(kafka.TopicPartition("t", 0), 20) == (0, 10 * len(WORDS)))
+            assert eventually(
+                lambda: reader.get_watermark_offsets(kafka.TopicPartition("t", 0), 20) == (0, 10 * len(WORDS))
+            )
         finally:
             reader.close()

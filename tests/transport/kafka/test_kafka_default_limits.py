@@ -11,8 +11,9 @@ from barnabas.transport.kafka.codec import Header, write_request
 from barnabas.transport.kafka.limits import MIB, SPARING, Limits
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
 from support.kafka_client import KafkaClient, batch, produce_request
-from support.kafka_stand_in import StandIn, fetch_request, filled_log, opened, soon
+from support.kafka_stand_in import StandIn, fetch_request, filled_log, opened
 from support.limits import allow_descriptors, at_limit
+from support.real_clusters import eventually
 
 DEFAULT = Limits()
 
@@ -41,7 +42,7 @@ def test_the_last_connection_is_served_and_the_next_one_is_closed():
 def test_a_silent_connection_is_closed_after_the_last_millisecond(sent, limit_ms):
     with opened() as place, place.client() as client:
         client.send(sent)
-        assert soon(lambda: bool(place.listener.connections.silent))
+        assert eventually(lambda: bool(place.listener.connections.silent))
         assert place.counts("bytes_in", len(sent))
         [connection] = place.listener.connections.silent
 
@@ -81,7 +82,7 @@ def test_when_unread_answers_fill_the_budget_the_next_one_comes_whole_in_small_p
         while (owed := place.listener.state.budget.unread_bytes) <= DEFAULT.queued_max_response_bytes + 16 * MIB:
             last = stack.enter_context(place.client())
             last.tell(fetch_request())
-            assert soon(lambda: place.listener.state.budget.unread_bytes > owed + 16 * MIB)
+            assert eventually(lambda: place.listener.state.budget.unread_bytes > owed + 16 * MIB)
         assert place.listener.state.budget.piece == SPARING
         log = broker.log = filled_log(4 * MIB)
         answer = stack.enter_context(place.client()).ask(fetch_request())

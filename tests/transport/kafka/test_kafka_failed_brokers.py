@@ -24,7 +24,8 @@ from barnabas.transport.kafka.failed_brokers import DOUBT_MS, LISTED_MS, FailedB
 from barnabas.transport.kafka.messages.metadata import MetadataRequest, MetadataRequestTopic
 from barnabas.transport.kafka.metadata_view import MetadataView
 from support.kafka_client import KafkaClient
-from support.kafka_stand_in import LISTENER, Opened, StandIn, opened, soon
+from support.kafka_stand_in import LISTENER, Opened, StandIn, opened
+from support.real_clusters import eventually
 
 OTHER = "tcp://127.0.0.1:2"
 TOPIC = TopicId("AAAAAAAAAAAAAAAAAAAABA")
@@ -126,7 +127,7 @@ def test_the_wait_ends_also_if_nothing_becomes_of_it(scene: Scene) -> None:
     with scene.place.client() as client:
         scene.drops()
         header = client.tell(named("led"))
-        assert soon(lambda: bool(scene.place.listener.dispatcher.watching))
+        assert eventually(lambda: bool(scene.place.listener.dispatcher.watching))
         scene.place.advance(DOUBT_MS - 1)
         assert silent(client)
         scene.place.advance(2)

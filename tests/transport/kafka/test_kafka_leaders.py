@@ -5,14 +5,14 @@ The nodes are threads, so a test can kill, stop and restart them quickly.
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import pytest
 
 from barnabas import Cluster
 from barnabas.transport.kafka.messages import fetch, metadata
 from support.kafka_client import Closed, KafkaClient, batch, produce_request, values
+from support.real_clusters import eventually
 
 NONE, NOT_LEADER, LEADER_NOT_AVAILABLE = 0, 6, 5
 
@@ -34,13 +34,6 @@ def whole(cluster: Cluster) -> None:
 
 def place(cluster: Cluster, node: int) -> str:
     return cluster.kafka.split(",")[node - 1]
-
-
-def until(true: Callable[[], bool], seconds: float = 20.0) -> None:
-    end = time.monotonic() + seconds
-    while not true():
-        assert time.monotonic() < end, "it comes true soon"
-        time.sleep(0.01)
 
 
 def partition_of(cluster: Cluster, node: int) -> metadata.MetadataResponsePartition:
@@ -93,13 +86,13 @@ def test_what_was_acknowledged_is_read_from_the_next_leader(cluster: Cluster) ->
         cluster.kill(leader)
         assert client.is_closed(), "a dead broker answers no more"
     others = [node for node in (1, 2, 3) if node != leader]
-    until(lambda: partition_of(cluster, others[0]).leader_id in others)
+    assert eventually(lambda: partition_of(cluster, others[0]).leader_id in others)
     known = partition_of(cluster, others[0])
     assert known.leader_epoch > topic.partitions[0].leader_epoch
-    until(lambda: partition_of(cluster, others[1]).leader_id == known.leader_id)
+    assert eventually(lambda: partition_of(cluster, others[1]).leader_id == known.leader_id)
     assert partition_of(cluster, others[0]).offline_replicas == [leader]
     with KafkaClient(place(cluster, known.leader_id)) as client:
-        until(lambda: client.fetch(topic, written.base_offset).records != b"")
+        assert eventually(lambda: client.fetch(topic, written.base_offset).records != b"")
         assert values(client.fetch(topic, written.base_offset).records)[:1] == [b"kept"]
         assert client.ask(metadata.MetadataRequest(topics=[])).controller_id in others
 
@@ -120,7 +113,7 @@ def test_leader_epochs_never_go_back_whoever_is_asked_and_however_often_brokers_
     for _ in range(2):
         victim = cluster.leader("moving", 0)
         cluster.kill(victim)
-        until(lambda: (look(), partition_of(cluster, cluster.alive()[0]).leader_id in cluster.alive())[1])
+        assert eventually(lambda: (look(), partition_of(cluster, cluster.alive()[0]).leader_id in cluster.alive())[1])
         cluster.restart(victim)
         look()
         cluster.await_isr("moving")
@@ -148,7 +141,7 @@ def test_a_broker_comes_back_to_its_port_and_lets_clients_in_when_it_serves(clus
     with pytest.raises(ConnectionRefusedError):
         KafkaClient(place(cluster, follower))
     cluster.restart(follower)
-    until(lambda: _answers(cluster, follower))
+    assert eventually(lambda: _answers(cluster, follower))
     assert partition_of(cluster, follower).leader_id in (1, 2, 3)
 
 

@@ -23,8 +23,9 @@ from barnabas.transport.kafka.messages import api_versions
 from barnabas.transport.kafka.wire import MAX_STRING
 from barnabas.transport.node_loop import Ending
 from support.kafka_client import Closed, batch, produce_request
-from support.kafka_stand_in import Opened, StandIn, fetch_request, filled_log, opened, soon
+from support.kafka_stand_in import Opened, StandIn, fetch_request, filled_log, opened
 from support.limits import allow_descriptors, at_limit
+from support.real_clusters import eventually
 
 MIB = 1 << 20
 
@@ -42,7 +43,7 @@ def test_connections_beyond_the_limit_are_closed_and_places_that_are_left_are_ta
         assert place.listener.state.counters.refused == 1
         assert "a Kafka client's connection was closed (refused): there are 3 already, see max.connections" in place.log
         clients[0].socket.close()
-        assert soon(lambda: _served(place))
+        assert eventually(lambda: _served(place))
 
 
 def test_connections_that_never_ask_for_anything_keep_nobody_out() -> None:
@@ -50,7 +51,7 @@ def test_connections_that_never_ask_for_anything_keep_nobody_out() -> None:
         host, port = place.listener.address.split(":")
         idle = [stack.enter_context(socket.create_connection((host, int(port)), timeout=20)) for _ in range(3)]
         assert place.counts("accepted", 3)
-        assert soon(lambda: _served(place)), "as soon as they are old enough to be strangers"
+        assert eventually(lambda: _served(place)), "as soon as they are old enough to be strangers"
         assert place.listener.state.counters.idle == 1
         idle[0].settimeout(20)
         assert idle[0].recv(1) == b"", "the oldest one has gone"
@@ -128,21 +129,21 @@ def test_a_length_is_believed_only_as_far_as_bytes_have_come() -> None:
         clients = [stack.enter_context(place.client()) for _ in range(20)]
         for client in clients:
             client.send((100 * MIB).to_bytes(4) + bytes(100))
-        assert soon(lambda: place.listener.state.budget.buffered == 20 * MIB), "and not two gigabytes"
+        assert eventually(lambda: place.listener.state.budget.buffered == 20 * MIB), "and not two gigabytes"
         assert place.serves()
         for client in clients:
             client.socket.close()
-        assert soon(lambda: place.listener.state.budget.buffered == 0)
+        assert eventually(lambda: place.listener.state.budget.buffered == 0)
 
 
 def test_frames_beyond_the_budget_wait_until_there_is_room() -> None:
     with opened(queued_max_request_bytes=2 * MIB - 1) as place, place.client() as first, place.client() as second:
         for client in (first, second):
             client.send((MIB + 1000).to_bytes(4) + bytes(100))
-        assert soon(lambda: place.listener.state.budget.full)
+        assert eventually(lambda: place.listener.state.budget.full)
         with place.client() as third:
             header = third.tell(produce_request("t", batch(bytes(900_000))))
-            assert soon(lambda: len(place.listener.state.budget.starved) == 1)
+            assert eventually(lambda: len(place.listener.state.budget.starved) == 1)
             assert place.serves(), "small requests are served meanwhile"
             first.socket.close()
             assert third.hear(header).responses[0].partition_responses[0].base_offset == 7
@@ -153,7 +154,7 @@ def test_a_frame_that_grows_beyond_the_budget_costs_its_connection() -> None:
         with pytest.raises((ConnectionError, TimeoutError)):
             greedy.send((90 * MIB).to_bytes(4) + bytes(90 * MIB))
         assert place.counts("over_budget")
-        assert soon(lambda: place.listener.state.budget.buffered == 0)
+        assert eventually(lambda: place.listener.state.budget.buffered == 0)
         assert place.serves()
 
 
@@ -162,14 +163,14 @@ def test_who_does_not_read_its_replies_has_its_next_request_wait() -> None:
     with opened(broker) as place, place.client() as deaf:
         for _ in range(12):
             deaf.tell(fetch_request())
-        assert soon(lambda: place.listener.state.budget.unread_bytes > WRITE_AHEAD)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes > WRITE_AHEAD)
         assert place.listener.state.budget.unread_bytes < 5 * MIB, "one reply, and not twelve"
         assert place.serves()
         assert broker.heard.qsize() < 8
         for number in range(1, 13):
             deaf.correlation = number
             assert len(deaf.frame()) > 4 * MIB
-        assert soon(lambda: place.listener.state.budget.unread_bytes == 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes == 0)
 
 
 def test_who_sends_ahead_is_read_no_further() -> None:
@@ -218,7 +219,7 @@ def test_an_answer_for_a_client_that_has_left_is_dropped() -> None:
             client.tell(fetch_request())
             sender, message = silent.hear_only(Consume)
         assert isinstance(message, Consume)
-        assert soon(lambda: place.running.look(lambda ctx: len(place.listener.connections.by_route)) == 0)
+        assert eventually(lambda: place.running.look(lambda ctx: len(place.listener.connections.by_route)) == 0)
         place.running.say(sender, Consumed(message.id, []))
         assert place.running.look(lambda ctx: place.listener.pending) is False
         assert place.listener.state.counters.failed == 0
@@ -253,7 +254,7 @@ def test_the_longest_string_is_read() -> None:
         longer = body.replace(b"\x80\x80\x02t", b"\x81\x80\x02tt")  # the length is a varint
         client.send(len(longer).to_bytes(4) + longer)
         assert client.is_closed()
-        assert soon(lambda: f"longer than {MAX_STRING}" in " ".join(place.log))
+        assert eventually(lambda: f"longer than {MAX_STRING}" in " ".join(place.log))
 
 
 @pytest.mark.parametrize("less", [0, 1])

@@ -16,7 +16,8 @@ from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import uuid_of
 from barnabas.transport.kafka.socket_listener import SocketProtocol
 from support.kafka_client import KafkaClient
-from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened, soon
+from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened
+from support.real_clusters import eventually
 
 MIB = 1 << 20
 ANSWER = 4 * MIB
@@ -67,7 +68,9 @@ def test_clients_that_vanish_while_they_are_answered_end_only_their_connections(
             client.socket.close()
         assert place.running.ended is None
         assert place.serves()
-        assert soon(lambda: place.listener.state.budget.unread_bytes == 0), "nothing is owed to a client that has gone"
+        assert eventually(lambda: place.listener.state.budget.unread_bytes == 0), (
+            "nothing is owed to a client that has gone"
+        )
 
 
 def test_a_connection_may_break_in_the_moment_in_which_its_client_reads_on(
@@ -86,12 +89,12 @@ def test_a_connection_may_break_in_the_moment_in_which_its_client_reads_on(
         with ask_for_much(place) as client:
             read(client, ANSWER)
         assert place.serves()
-        assert soon(lambda: place.listener.state.budget.unread_bytes == 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes == 0)
 
 
 def test_a_connection_that_is_to_end_once_its_client_has_read_all_ends_once(loop: str, broker: StandIn) -> None:
     with opened(broker) as place, ask_for_much(place) as client:
-        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes > 0)
         [connection] = place.listener.connections.by_route.values()
         place.running.do(lambda ctx: connection.close())
         client.frame()

@@ -87,5 +87,5 @@ def test_each_new_topic_gets_its_records_once_and_in_order(cluster: Cluster, cli
 def read(cluster: Cluster, topic: str, count: int) -> list[bytes]:
     records = []
     with cluster.consumer(topic) as consumer:
-        eventually(lambda: records.extend(consumer.poll(1)) or len(records) >= count, timeout=PATIENCE)
+        assert eventually(lambda: records.extend(consumer.poll(1)) or len(records) >= count, timeout=PATIENCE)
     return [record.value for record in records]

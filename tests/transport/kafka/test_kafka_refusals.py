@@ -14,7 +14,7 @@ from barnabas.transport.kafka.messages.find_coordinator import FindCoordinatorRe
 from barnabas.transport.kafka.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from barnabas.transport.kafka.refusal_log import LINES, RefusalLog
 from support.kafka_client import KafkaClient, batch, error_codes, produce_request
-from support.kafka_stand_in import soon
+from support.real_clusters import eventually
 
 confluent = pytest.importorskip("confluent_kafka")
 admin = pytest.importorskip("confluent_kafka.admin")
@@ -69,13 +69,13 @@ def test_the_log_of_the_node_has_the_sentences_that_clients_drop() -> None:
     with Cluster(config=local(1).with_level(1)) as cluster, KafkaClient(cluster.kafka) as client:
         cluster.create_topic("compacted", configs={"cleanup.policy": "compact"})
         keyless = produce_request("compacted", batch(b"x"))
-        assert soon(lambda: error_codes(client.ask(keyless, 11)) == [ErrorCode.INVALID_RECORD])
+        assert eventually(lambda: error_codes(client.ask(keyless, 11)) == [ErrorCode.INVALID_RECORD])
         client.ask(FindCoordinatorRequest(key="payments", key_type=1), 1)
         client.ask(FindCoordinatorRequest(key="g"), 1)
         join = JoinGroupRequest("g", 3_000_000, protocol_type="consumer", protocols=[JoinGroupRequestProtocol("range")])
-        assert soon(lambda: client.ask(join).error_code == ErrorCode.INVALID_SESSION_TIMEOUT, TIMEOUT_S)
+        assert eventually(lambda: client.ask(join).error_code == ErrorCode.INVALID_SESSION_TIMEOUT, TIMEOUT_S)
         log = cluster.directory / "node-1" / "node.log"
-        assert soon(lambda: all(words in log.read_text() for words in ("needs keys", "level 2", "1800000")))
+        assert eventually(lambda: all(words in log.read_text() for words in ("needs keys", "level 2", "1800000")))
 
 
 def test_clients_can_neither_flood_the_log_nor_add_lines_to_it() -> None:

@@ -22,7 +22,8 @@ from barnabas.transport.kafka.codec import Header
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.metadata_view import uuid_of
 from support.kafka_client import Closed, KafkaClient, batch
-from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened, soon
+from support.kafka_stand_in import TOPIC, Opened, StandIn, filled_log, opened
+from support.real_clusters import eventually
 
 MIB = 1 << 20
 ANSWER = 8 * MIB
@@ -57,10 +58,10 @@ def test_a_client_that_pauses_gets_its_whole_answer(loop: str) -> None:
     whole = bytes(log.read(0, 1 << 30, limit=log.end))
     with opened(StandIn(log=log), stuck_ms=200, sweep_ms=20) as place, slow(place.listener.address) as client:
         header = client.tell(fetch_request())
-        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes > 0)
         is_over(place)
         assert records(client, header) == whole
-        assert soon(lambda: place.listener.state.budget.unread_bytes == 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes == 0)
         assert place.serves()
 
 
@@ -69,7 +70,7 @@ def test_an_answer_that_is_not_read_costs_a_piece_of_memory(loop: str) -> None:
         for _ in range(10):
             stack.enter_context(slow(place.listener.address)).tell(fetch_request())
         connections = place.listener.connections.by_route
-        assert soon(lambda: sum(connection.blocked > 0 for connection in [*connections.values()]) == 10)
+        assert eventually(lambda: sum(connection.blocked > 0 for connection in [*connections.values()]) == 10)
         assert max(connection.blocked for connection in connections.values()) <= MIB
         assert place.serves()
 
@@ -79,9 +80,9 @@ def test_more_is_read_at_once_while_few_clients_are_slow(loop: str) -> None:
         assert place.listener.state.budget.read_at_once == 4 * MIB
         with slow(place.listener.address) as client:
             client.tell(fetch_request())
-            assert soon(lambda: place.listener.state.budget.unread_bytes > 16 * MIB)
+            assert eventually(lambda: place.listener.state.budget.unread_bytes > 16 * MIB)
             assert place.listener.state.budget.read_at_once == MIB
-        assert soon(lambda: place.listener.state.budget.read_at_once == 4 * MIB)
+        assert eventually(lambda: place.listener.state.budget.read_at_once == 4 * MIB)
 
 
 def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: str) -> None:
@@ -91,7 +92,7 @@ def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: s
         before = (place.listener.state.budget.piece, place.listener.state.budget.read_at_once)
         clients = [stack.enter_context(slow(place.listener.address)) for _ in range(5)]
         headers = [client.tell(fetch_request()) for client in clients]
-        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes > 0)
         assert max(place.listener.state.budget.piece, place.listener.state.budget.read_at_once) < min(before)
         assert [records(client, header) == whole for client, header in zip(clients, headers, strict=True)] == [True] * 5
 
@@ -102,7 +103,9 @@ def test_an_answer_that_nobody_reads_ends_with_the_idle_time(loop: str) -> None:
     with opened(broker, connections_max_idle_ms=300, sweep_ms=20) as place, slow(place.listener.address) as client:
         client.tell(fetch_request())
         assert place.counts("idle")
-        assert soon(lambda: not place.listener.state.budget.unread_bytes and not place.listener.connections.by_route)
+        assert eventually(
+            lambda: not place.listener.state.budget.unread_bytes and not place.listener.connections.by_route
+        )
 
 
 def test_damage_ends_the_connection_before_the_answer_is_complete_and_the_broker_hears_of_it(loop: str) -> None:
@@ -110,7 +113,7 @@ def test_damage_ends_the_connection_before_the_answer_is_complete_and_the_broker
     broker = StandIn(log=log)
     with opened(broker) as place, slow(place.listener.address) as client:
         client.tell(fetch_request())
-        assert soon(lambda: place.listener.state.budget.unread_bytes > 0)
+        assert eventually(lambda: place.listener.state.budget.unread_bytes > 0)
 
         def damage(ctx: object) -> None:
             assert isinstance(log.disk, MemoryDisk)
@@ -176,7 +179,7 @@ def test_an_answer_outlives_its_topic() -> None:
         header = reader.tell(fetch_request(topic_id))
         assert reader.socket.recv(1, socket.MSG_PEEK)
         cluster.delete_topic("t")
-        assert soon(lambda: not [*cluster.directory.glob("node-1/t-0*")]), "its log is deleted"
+        assert eventually(lambda: not [*cluster.directory.glob("node-1/t-0*")]), "its log is deleted"
         assert records(reader, header) == whole
 
 
@@ -190,5 +193,5 @@ def test_a_log_that_turns_out_damaged_in_the_middle_of_an_answer_is_not_served_a
             file.write(b"damage")
         with pytest.raises(Closed):
             reader.frame()
-        assert soon(lambda: [*cluster.directory.glob("node-1/t-0.*-damaged")]), "the log is set aside"
+        assert eventually(lambda: [*cluster.directory.glob("node-1/t-0.*-damaged")]), "the log is set aside"
         assert client.ask(fetch_request(topic_id)).responses[0].partitions[0].error_code != ErrorCode.NONE

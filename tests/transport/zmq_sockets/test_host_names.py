@@ -34,7 +34,7 @@ def test_a_look_up_that_hangs_delays_only_the_messages_for_its_name(hosts):
         assert client.ask(other.broker)[0] == other.broker
         answered.set()
         assert client.ask(there, 2)[0] == there
-    eventually(lambda: all("peer.test" not in thread.name for thread in threading.enumerate()))
+    assert eventually(lambda: all("peer.test" not in thread.name for thread in threading.enumerate()))
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address")

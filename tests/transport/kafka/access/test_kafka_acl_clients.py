@@ -12,7 +12,7 @@ from barnabas.client.acls import acls_for
 from barnabas.transport.kafka.messages import alter_client_quotas as quotas
 from barnabas.transport.kafka.messages.describe_client_quotas import DescribeClientQuotasRequest
 from support.kafka_client import KafkaClient, batch, produce_request
-from support.kafka_stand_in import soon
+from support.real_clusters import eventually
 
 confluent = pytest.importorskip("confluent_kafka")
 admin = pytest.importorskip("confluent_kafka.admin")
@@ -36,7 +36,7 @@ def cluster():
         cluster.admin().create_acls(own + acls_for("ANONYMOUS", "describe", topic="wages"))
         cluster.admin().create_acls(acls_for("ANONYMOUS", "write", topic="other"))
         with KafkaClient(cluster.kafka) as client:
-            soon(lambda: client.metadata("other", create=False).error_code != 29)
+            assert eventually(lambda: client.metadata("other", create=False).error_code != 29)
         yield cluster
 
 

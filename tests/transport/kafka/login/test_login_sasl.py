@@ -29,9 +29,10 @@ from barnabas.transport.kafka.supported_apis import served_versions
 from barnabas.transport.passwords import false_credential
 from support.certificates import TokenIssuer
 from support.kafka_client import Closed, batch, produce_request
-from support.kafka_stand_in import StandIn, fetch_request, opened, soon
+from support.kafka_stand_in import StandIn, fetch_request, opened
 from support.limits import at_limit
 from support.logins import log_in, over_tls, scram_final
+from support.real_clusters import eventually
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 PASSWORD = "hunter2"
@@ -162,7 +163,7 @@ def test_scram_accepts_a_repeated_nonce_but_no_replay():
 def test_the_answer_to_a_failed_login_waits_for_the_delay():
     with sasl(failure_delay_ms=3_600_000) as place, place.client() as client:
         client.send(frames(*plain("alice", "x")))
-        assert soon(lambda: logged(place, "the password is wrong"))
+        assert eventually(lambda: logged(place, "the password is wrong"))
         place.turn()
         assert place.listener.state.counters.responses == 1
 
@@ -172,11 +173,11 @@ def test_others_are_served_while_a_password_is_checked_and_a_client_that_leaves_
     monkeypatch.setattr(passwords, "_fits", lambda _, password: checked.append(password) or go_on.wait(20))
     with sasl() as place, place.client() as first, place.client() as other:
         first.send(frames(*plain("alice", "first")))
-        assert soon(lambda: checked)
+        assert eventually(lambda: checked)
         with place.client() as gone:
             gone.send(frames(*plain("alice", "gone")))
-            assert soon(lambda: place.listener.state.counters.requests == 4)
-        assert soon(lambda: len(principals(place)) == 2)
+            assert eventually(lambda: place.listener.state.counters.requests == 4)
+        assert eventually(lambda: len(principals(place)) == 2)
         log_in(other, "PLAIN", "bob", PASSWORD)
         assert writes(other)
         change(place, UserDeleted("alice"))
@@ -275,11 +276,11 @@ def test_strangers_cannot_take_the_memory_of_known_clients():
         with ExitStack() as stack:
             for _ in range(STRANGERS_BYTES // most + 10):
                 stack.enter_context(place.client()).send(most.to_bytes(4) + b"x")
-            assert soon(lambda: len(budget.starved) == 9)
+            assert eventually(lambda: len(budget.starved) == 9)
             assert (budget.buffered, place.listener.state.budget.buffered) == (STRANGERS_BYTES + most, 0)
             log_in(client, "PLAIN", "bob", PASSWORD)
             assert client.produce("t", batch(bytes(2 * most))).base_offset == 7
-        assert soon(lambda: budget.buffered == 0 == place.listener.state.budget.buffered and not budget.starved)
+        assert eventually(lambda: budget.buffered == 0 == place.listener.state.budget.buffered and not budget.starved)
 
 
 @at_limit("LoginSettings.login_ms")
@@ -310,7 +311,7 @@ def test_the_connections_of_a_deleted_user_end(again):
         assert idle.is_closed() and polling.is_closed()
         assert other.ask(ApiVersionsRequest()).error_code == 0, "a new password ends no connection"
         assert logged(place, "User:alice at 127.0.0.1: PLAINTEXT: the user was deleted")
-        assert soon(lambda: principals(place) == ["User:only512"])
+        assert eventually(lambda: principals(place) == ["User:only512"])
         assert not produced(broker)
         assert list(place.listener.logins.of_users) == [("only512", 3)]
 

@@ -17,9 +17,10 @@ from barnabas.transport.tls_context import TlsSettings, server_contexts
 from barnabas.transport.tls_stream import TlsStream
 from support.certificates import Authority
 from support.kafka_client import Closed, KafkaClient, batch, produce_request
-from support.kafka_stand_in import StandIn, opened, soon
+from support.kafka_stand_in import StandIn, opened
 from support.limits import allow_descriptors
 from support.logins import log_in, over_tls
+from support.real_clusters import eventually
 
 
 def tls(authority, client_auth="none", broker=None, **settings):
@@ -35,7 +36,7 @@ def principal(place, context):
 
 
 def logged(place, words):
-    return soon(lambda: any(words in line for line in place.log))
+    return eventually(lambda: any(words in line for line in place.log))
 
 
 def hello(authority):
@@ -151,7 +152,7 @@ def test_damaged_bytes_end_only_their_connection(authority):
     with tls(authority) as place, over_tls(place.client(), authority.client_context()) as client:
         with socket.socket(fileno=client.socket.detach()) as bare:
             bare.sendall(b"\x17\x03\x03\x00\x20" + bytes(32))
-            assert soon(lambda: not place.listener.connections.by_route)
+            assert eventually(lambda: not place.listener.connections.by_route)
         assert principal(place, authority.client_context())
         assert place.listener.state.counters.failed == 0
 
@@ -198,6 +199,6 @@ def test_two_thousand_stalled_handshakes_do_not_delay_a_client_that_is_logged_in
 
         client.hear(place.running.look(all_at_once))
         assert at_request[0] <= 10
-        assert soon(lambda: len(steps) == count, 60)
+        assert eventually(lambda: len(steps) == count, 60)
         assert client.produce("t", batch(b"x")).base_offset == 7
         assert len(steps) == count
