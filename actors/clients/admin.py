@@ -12,7 +12,7 @@ before it asks again. Each time that the client asks a controller, it accepts on
 The client reports a topic as created, or as grown, once the leadership digest has a leader for each of its partitions.
 So the application can produce to the topic immediately. Each answer names the metadata offset up to which it is true.
 If a broker's metadata is older than what this client has already seen, the client asks again: an application always
-reads its own changes.
+reads its own changes, and never an older state than before.
 
 Another client may have created a topic a moment ago. So if a broker does not know a topic, the client asks the active
 controller too. If that one is silent, the broker's answer counts.
@@ -385,6 +385,8 @@ class AdminActor(Actor):
 
     def _deliver(self, answer: _Answer, ctx: Context) -> None:
         pending = self._pending[answer.id]
+        if isinstance(answer, Described | MetadataAnswer):
+            self._newest_metadata_offset = max(self._newest_metadata_offset, answer.offset)
         self._remove_pending(answer.id, ctx)
         self._callbacks.answered(pending.command.token, answer)
 

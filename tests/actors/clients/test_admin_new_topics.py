@@ -68,3 +68,15 @@ def test_a_topic_that_the_broker_knows_needs_no_controller(command):
     world = World(command, knowing=["broker"], silent=["controller"])
     world.run(30)
     assert world.found == [True]
+
+
+def test_a_topic_that_was_seen_is_not_missing_when_the_controller_has_died(command):
+    world = World(command, knowing=["controller"])
+    world.run(30)
+    world.silent = ["controller"]
+    world.tell(command)
+    world.run(CONFIRM_MS + 30)
+    assert world.found == [True]
+    world.knowing = ["broker"]
+    world.run(CONFIRM_MS)
+    assert world.found == [True, True]
