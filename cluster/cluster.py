@@ -48,7 +48,7 @@ from .directory.own_secrets import own_access
 from .directory.process_registry import STOP_PATIENCE, NodeProcess, forget_control
 from .directory.securing import is_secure
 from .launch.backends import Isolation, NodeBackend, NotPossible, ProcessBackend, ThreadBackend
-from .launch.readiness import await_committed, await_failover, await_in_sync, loaded_groups
+from .launch.readiness import await_committed, await_failover, await_in_sync, await_metadata, loaded_groups
 from .launch.scaling import renewed
 from .launch.start_topics import create_all, has_work
 from .launch.startup import can_serve
@@ -59,6 +59,8 @@ if TYPE_CHECKING:
     from .faults.protocol import ProtocolFaults, Requests
     from .faults.time_control import TimeControl
     from .workloads.status import WorkloadStatus
+
+BROKER_PATIENCE = 1.0  # seconds; a test may have cut a broker off, and must go on before that broker is fenced
 
 _started: "set[Cluster]" = set()
 """A cluster runs until `stop`, also if the program keeps only its address. Its collection would remove its data."""
@@ -432,12 +434,23 @@ class Cluster:
     def create_topic(
         self, name: str, partitions: int = -1, replication: int = -1, configs: Mapping[str, ConfigValue] | None = None
     ) -> None:
-        """Create a topic, and return when every partition has a leader. -1 means the cluster's default."""
+        """Create a topic, and return when every partition has a leader and every broker knows it. -1 means the
+        cluster's default. The call does not wait for a dead or paused broker, and a second at most for a slow one.
+        """
         self._own_admin().create_topic(name, partitions, replication, configs)
+        self._await_brokers()
 
     def delete_topic(self, name: str) -> None:
-        """Delete a topic and all its records. Raises UnknownTopic if the topic does not exist."""
+        """Delete a topic and all its records, and wait for the brokers as `create_topic` does. Raises UnknownTopic if
+        the topic does not exist.
+        """
         self._own_admin().delete_topic(name)
+        self._await_brokers()
+
+    def _await_brokers(self) -> None:
+        in_child = self._guard is not None and self._guard.forked  # it cannot see which nodes run
+        silent = () if in_child else set(self.nodes) - set(self._running_backend().running())
+        await_metadata(self._own_admin(), BROKER_PATIENCE, silent)
 
     def leader(self, topic: str, partition: int) -> int:
         """Return the node that leads a partition, or -1 if the partition has no leader. Raises UnknownTopic."""

@@ -27,7 +27,7 @@ from ..cluster.launch.container_data import name_cluster
 from ..cluster.launch.kafka_environment import Service, read_service
 from ..cluster.launch.kafka_listeners import PROTOCOLS
 from ..cluster.launch.kafka_variables import config_name
-from ..cluster.launch.readiness import await_user
+from ..cluster.launch.readiness import await_metadata
 from ..cluster.launch.start_topics import set_passwords
 from ..transport.endpoints import host_and_port
 from .container_files import ContainerFiles, Mount
@@ -160,7 +160,7 @@ class KafkaContainer:
             if service.users:
                 with cluster.admin() as admin:
                     set_passwords(admin, service.users)
-                    await_user(admin, list(service.users)[-1])
+                    await_metadata(admin)
             failure.pop_all()
         self._cluster, self._files = cluster, files
         return self

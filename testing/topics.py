@@ -6,12 +6,11 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 from ..actors.errors import ErrorCode
-from ..actors.messages.envelope import Partition
 from ..client import Admin
 from ..client.arguments import ConfigValue
 from ..client.errors import BarnabasError, UnknownTopic
 from ..cluster.cluster import Cluster
-from ..cluster.launch.readiness import wait_until
+from ..cluster.launch.readiness import await_metadata
 
 
 @contextmanager
@@ -50,10 +49,6 @@ def create_on_all_replicas(
     replication: int = -1,
     configs: Mapping[str, ConfigValue] | None = None,
 ) -> None:
-    """Create a topic, and wait until its replicas know it: a consumer that asks too early gets an error."""
-    first = [Partition(admin.create_topic(name, partitions, replication, configs), 0)]
-    [topic] = admin.describe_topics([name])
-    wait_until(
-        lambda: all(admin.describe_logs(broker, first) for broker in topic.partitions[0].isr),
-        f"the replicas of {name} have no logs",
-    )
+    """Create a topic, and wait until each broker knows it."""
+    admin.create_topic(name, partitions, replication, configs)
+    await_metadata(admin)

@@ -58,8 +58,8 @@ class SecurityCore(AdminCore):
     def _delete_user(self, name: str, timeout: float) -> PendingRequest[None]:
         return self._change(f"user {name}", DeleteUser(NO_ID, NO_CLIENT, name), timeout, no_result)
 
-    def _list_users(self, timeout: float, broker: int = -1) -> PendingRequest[list[UserDescription]]:
-        return self._query(ListUsers(NO_ID), timeout, lambda answer: answer.users, broker)
+    def _list_users(self, timeout: float) -> PendingRequest[list[UserDescription]]:
+        return self._query(ListUsers(NO_ID), timeout, lambda answer: answer.users)
 
     def _create_acls(self, acls: Sequence[Acl], timeout: float) -> PendingRequest[None]:
         return self._change("the ACLs", CreateAcls(NO_ID, NO_CLIENT, list(acls)), timeout, no_result)

@@ -5,12 +5,15 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
 
+from ...actors.messages.admin import DescribeConfigs
 from ...actors.messages.envelope import Partition
 from ...actors.messages.group_admin import GroupListing
 from ...actors.metadata.internal_topics import GROUP_OFFSETS
 from ...actors.metadata.topic_configs import TopicConfigs
 from ...client import Admin
 from ...client.errors import BarnabasError
+from ...client.internals.admin_core import NO_ID
+from ...client.internals.core import no_result
 from ...transport.clock import monotonic
 from ..directory.layout import ClusterRefused
 
@@ -44,18 +47,17 @@ def _committed(admin: Admin, broker: int, ends: dict[Partition, int]) -> bool:
     return all(log.hw >= min(log.end, ends[log.partition]) for log in admin.describe_logs(broker, list(ends)))
 
 
-def await_user(admin: Admin, name: str) -> None:
-    """Wait until each broker knows a new user: some clients give up after one refused login. A broker that does not
-    answer is left out.
+def await_metadata(admin: Admin, patience: float = ANSWER_PATIENCE, silent: Collection[int] = ()) -> None:
+    """Wait until each broker knows all that `admin` has changed or seen. Otherwise a Kafka client may hear that a new
+    topic or user does not exist, and some clients then give up. A broker that needs more than `patience` is left out.
     """
-
-    def knows(broker: int) -> bool:
-        return any(user.name == name for user in admin._list_users(ANSWER_PATIENCE, broker).wait())
-
-    for broker in admin.describe_cluster().brokers:
-        if not broker.fenced:
-            with suppress(BarnabasError, ClusterRefused):
-                wait_until(partial(knows, broker.broker), "a broker lacks the user", ANSWER_PATIENCE)
+    with suppress(BarnabasError):
+        brokers = admin._describe([], patience, lambda cluster: cluster.brokers).wait()
+        serving = [each.broker for each in brokers if not each.fenced and each.broker not in silent]
+        # Any request for metadata will do: the client repeats it until the answer is new enough.
+        for request in [admin._query(DescribeConfigs(NO_ID, []), patience, no_result, broker) for broker in serving]:
+            with suppress(BarnabasError):
+                request.wait()
 
 
 def await_in_sync(admin: Admin) -> None:

@@ -20,6 +20,7 @@ from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.own_secrets import own_access
 from .admin_thread import admin_thread
 from .first_user import create_first_user, lacks_first_user
+from .readiness import await_metadata
 
 BROKERS_PATIENCE = 30.0  # seconds that a node on its own waits for the other brokers of its file
 RETRY_SECONDS = 1.0
@@ -43,6 +44,7 @@ def create_all(admin: Admin, formatted: FormattedCluster) -> Created:
     created = create_topics(admin, formatted.config.topics) if formatted.config.topics else Created([], [])
     if existed:
         created.differences.append(f"the super user {FIRST_USER} exists already: a start does not change its password.")
+    await_metadata(admin)
     return created
 
 

@@ -5,7 +5,7 @@ import pytest
 from barnabas import Admin, Cluster
 from barnabas.client import acls_for
 from barnabas.cluster.directory.layout import ClusterRefused
-from barnabas.cluster.launch.readiness import await_user
+from barnabas.cluster.launch.readiness import await_metadata
 from barnabas.cluster.launch.scaling import another
 from support.certificates import Authority, TokenIssuer
 from support.logins import LIBRARIES, round_trip
@@ -102,7 +102,7 @@ def test_only_the_passwords_of_created_users_are_known(mixed, monkeypatch):
     assert login(mixed, "chosen", password="mine") == login(mixed, "chosen") == ("SCRAM-SHA-512", "chosen", "mine")
     with mixed.admin() as admin:
         admin.create_user("old", "unknown")
-        await_user(admin, "old")
+        await_metadata(admin)
     with pytest.raises(ClusterRefused, match="give `password=`"):
         login(mixed, "old")
     assert login(mixed, "old", password="unknown")[2] == "unknown"

@@ -1,0 +1,57 @@
+"""Calls that return only when each broker knows of their change."""
+
+from contextlib import ExitStack
+
+import pytest
+from msgspec.structs import replace
+
+from barnabas import Cluster
+from barnabas.actors.errors import ErrorCode
+from barnabas.cluster.config import local
+from barnabas.cluster.config.overrides import for_chaos, with_topics
+from barnabas.cluster.launch.start_topics import create_all
+from barnabas.testing.topics import create_on_all_replicas
+from support.kafka_client import KafkaClient
+
+KNOWN, UNKNOWN = [ErrorCode.NONE] * 3, [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] * 3
+
+
+@pytest.fixture
+def cluster():
+    with Cluster(config=for_chaos(local(3)), isolation="thread") as cluster:
+        yield cluster
+
+
+def errors(cluster, topic):
+    """Return the answer of each broker to a request for the metadata of the topic."""
+    with ExitStack() as stack:
+        clients = [stack.enter_context(KafkaClient(place)) for place in cluster.kafka.split(",")]
+        return [client.metadata(topic, create=False).error_code for client in clients]
+
+
+def a_follower(cluster):
+    return max(set(cluster.nodes) - {cluster.controller()})
+
+
+@pytest.mark.long
+def test_a_broker_that_gets_its_metadata_late_knows_of_a_topic_when_the_call_returns(cluster, monkeypatch):
+    monkeypatch.setattr("barnabas.cluster.cluster.BROKER_PATIENCE", 60)
+    cluster.slow(cluster.controller(), a_follower(cluster), delay_ms=250)
+    cluster.create_topic("orders", 1, 1)
+    assert errors(cluster, "orders") == KNOWN
+    cluster.delete_topic("orders")
+    assert errors(cluster, "orders") == UNKNOWN
+    with cluster.admin() as admin:
+        create_on_all_replicas(admin, "of-a-test", 1, 1)
+        assert errors(cluster, "of-a-test") == KNOWN
+        create_all(admin, replace(cluster.formatted, config=with_topics(cluster.formatted.config, ["listed:1:1"])))
+        assert errors(cluster, "listed") == KNOWN
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("fault", "patience"), [("kill", 3600), ("pause", 3600), ("isolate", 0.1)])
+def test_a_broker_that_cannot_learn_of_a_topic_does_not_block_the_call(cluster, monkeypatch, fault, patience):
+    monkeypatch.setattr("barnabas.cluster.cluster.BROKER_PATIENCE", patience)
+    getattr(cluster, fault)(a_follower(cluster))
+    cluster.create_topic("orders", 1, 1)
+    assert len(cluster.leaders("orders")) == 1
