@@ -60,6 +60,12 @@ def await_metadata(admin: Admin, patience: float = ANSWER_PATIENCE, silent: Coll
                 request.wait()
 
 
+def catch_up(admin: Admin) -> None:
+    """Let `admin` see the changes of other clients from now on, if a controller answers in time."""
+    with suppress(BarnabasError):
+        admin.describe_quorum(ANSWER_PATIENCE)  # its answer has the newest metadata offset
+
+
 def await_in_sync(admin: Admin) -> None:
     """Wait until every partition has a leader and all its replicas are in sync."""
 

@@ -366,6 +366,19 @@ def test_the_fixtures_give_secure_clusters_and_leave_no_users_acls_or_quotas(tmp
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("ini", ["", 'kafka_listeners = { protocol = "SASL_PLAINTEXT", users = { zoe = "hidden" } }'])
+def test_the_fixtures_need_no_authorizer(tmp_path, ini):
+    tests = """
+        from confluent_kafka.admin import AdminClient
+
+        def test_it(kafka_topic, kafka_client_config):
+            assert kafka_topic in AdminClient(kafka_client_config("confluent-kafka")).list_topics(timeout=60).topics
+    """
+    report = run(tmp_path, tests, ini=f"kafka_brokers = 1\nkafka_isolation = thread\n{ini}")
+    assert "\n1 passed in " in report, report
+
+
+@pytest.mark.long
 def test_a_wrong_listener_is_reported_without_its_text(tmp_path):
     report = run(tmp_path, "def test_it(kafka): pass", ini="kafka_listeners = { users = hidden")
     assert "line 1 of kafka_listeners is no TOML table" in report and "hidden" not in report

@@ -7,9 +7,11 @@ from msgspec.structs import replace
 
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
-from barnabas.cluster.config import local
+from barnabas.cluster.config.loading import local, parse
 from barnabas.cluster.config.overrides import for_chaos, with_topics
+from barnabas.cluster.launch.readiness import await_metadata
 from barnabas.cluster.launch.start_topics import create_all
+from barnabas.testing.access_changes import undoing_access_changes
 from barnabas.testing.topics import create_on_all_replicas
 from support.kafka_client import KafkaClient
 
@@ -55,3 +57,19 @@ def test_a_broker_that_cannot_learn_of_a_topic_does_not_block_the_call(cluster, 
     getattr(cluster, fault)(a_follower(cluster))
     cluster.create_topic("orders", 1, 1)
     assert len(cluster.leaders("orders")) == 1
+
+
+@pytest.mark.long
+def test_a_fixture_removes_the_users_of_its_test_although_the_broker_is_behind():
+    config = parse('[[node]]\nid = 1\nactors = ["controller"]\n[[node]]\nid = 2\nactors = ["broker"]\n')
+    with (
+        Cluster(config=for_chaos(config), isolation="thread") as cluster,
+        cluster.admin() as other,
+        cluster.admin() as admin,
+    ):
+        cluster.slow(1, 2, delay_ms=250)
+        other.create_user("lasting", "password")
+        with undoing_access_changes(admin):
+            other.create_user("of-the-test", "password")
+        await_metadata(other)
+        assert [user.name for user in admin.list_users()] == ["lasting"]
