@@ -6,10 +6,10 @@ from itertools import count, islice
 import pytest
 
 from barnabas import Admin, AsyncAdmin, Cluster, Consumer, Producer
-from barnabas.actors.messages.security import ListQuotas
 from barnabas.client import AclFilter, acls_for
 from barnabas.client.errors import NotAuthorized, Refused
 from barnabas.cluster.access_files import export_access
+from barnabas.cluster.launch.readiness import await_metadata
 from support.real_clusters import eventually
 
 pytestmark = pytest.mark.xdist_group("rights")
@@ -29,7 +29,7 @@ def cluster():
 
 class User:
     def __init__(self, cluster, admin, path):
-        self.name, self.access, self._cluster, self.operator = f"user{next(NUMBERS)}", path, cluster, admin
+        self.name, self.access, self.operator = f"user{next(NUMBERS)}", path, admin
         admin.create_user(self.name, "a password")
         export_access(cluster.access, self.name, path)
 
@@ -39,12 +39,7 @@ class User:
 
     def spread(self):
         """Wait until all brokers have the last change."""
-        end = self.operator.describe_cluster().offset
-        for node in self._cluster.formatted.config.brokers:
-            assert eventually(lambda node=node: self._offset_of(node.id) >= end)
-
-    def _offset_of(self, broker):
-        return self.operator._query(ListQuotas(0), 10, lambda answer: answer.offset, broker).wait()
+        await_metadata(self.operator, 60)
 
 
 @pytest.fixture

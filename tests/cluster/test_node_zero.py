@@ -13,6 +13,7 @@ from barnabas.cli.dashboard.keys import Action, ViewState, press
 from barnabas.cluster.config.loading import ConfigError, parse
 from barnabas.cluster.config.overrides import for_chaos, with_kafka_ports
 from barnabas.cluster.directory.process_registry import living, supervisor_of
+from barnabas.cluster.launch.readiness import await_metadata, catch_up
 from barnabas.simulation.run import LEAST_WORK, Options, simulate
 from barnabas.simulation.swarm import Shape
 from support.real_clusters import eventually
@@ -45,6 +46,9 @@ def test_node_0_leads_dies_and_returns_and_commands_reach_only_this_node(capsys)
         assert partition().leader == 0
 
         run("broker", "alter", "0", "--config", "log.retention.check.interval.ms=7000")
+        with cluster.admin() as native:
+            catch_up(native)
+            await_metadata(native)
         for broker, value in (("0", "7000"), ("1", "300000")):
             [configs] = admin.describe_configs([ConfigResource("broker", broker)]).values()
             assert configs.result(60)["log.retention.check.interval.ms"].value == value

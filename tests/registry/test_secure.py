@@ -25,6 +25,7 @@ from barnabas.client.errors import BarnabasError
 from barnabas.cluster.access_files import export_access
 from barnabas.cluster.directory.certificates import renew_server
 from barnabas.cluster.directory.secret_files import SecretFiles
+from barnabas.cluster.launch.readiness import await_metadata
 from barnabas.registry import guard, rest
 from barnabas.registry.errors import Code, RegistryError
 from barnabas.transport import passwords
@@ -54,6 +55,7 @@ def admin(cluster):
 def user(admin):
     name = f"user-{next(NUMBERS)}"
     admin.create_user(name, PASSWORD)
+    await_metadata(admin)
     return name
 
 
@@ -89,6 +91,7 @@ def written(cluster):
 
 def test_a_serializer_registers_with_the_acl_of_its_producer_and_each_user_reads(cluster, admin):
     admin.create_acls(acls_for("writer", "write", topic="orders"))
+    await_metadata(admin)
     value, order = SerializationContext("orders", MessageField.VALUE), record("Order", "n")
     framed = AvroSerializer(client(cluster, "writer"), order)({"n": 7}, value)
     reader = client(cluster, "reader")
@@ -110,6 +113,7 @@ def test_settings_for_the_registry_refuse_what_it_cannot_use(cluster):
 
 def test_all_other_changes_need_the_right_to_write_the_topic_of_schemas(cluster, admin, user):
     admin.create_acls(acls_for(user, "all", topic="own", prefixed=True))
+    await_metadata(admin)
     schema = {"schema": record("Own", "n")}
     for subject, status in (("own-key", 200), ("own-shop.Order", 200), ("other-value", 403), ("-value", 403)):
         assert call(cluster, basic(user), "POST", f"/subjects/{subject}/versions", schema)[0] == status
@@ -119,6 +123,7 @@ def test_all_other_changes_need_the_right_to_write_the_topic_of_schemas(cluster,
     for method, path in changes:
         assert call(cluster, basic(user), method, path.replace("*", "own-key"))[0] == 403, path
     admin.create_acls(acls_for(user, "write", topic="_schemas"))
+    await_metadata(admin)
     assert call(cluster, basic(user), "DELETE", "/subjects/own-key") == (200, None, [1])
 
 
@@ -231,6 +236,7 @@ def test_commands_work_with_the_data_directory_and_from_elsewhere(cluster, admin
     assert "need a URL with https://" in run("schema", "list", *plain, "--registry-login", "login")[1]
 
     admin.create_acls(acls_for(user, "read", topic="items"))
+    await_metadata(admin)
     export_access(cluster.access, user, tmp_path / "user.access")
     consume = ("consume", "items", "--from-beginning", "--to-end", "--decode", "--access", "user.access", *url)
     monkeypatch.setenv("BARNABAS_REGISTRY_LOGIN", f"{user}:mistaken")

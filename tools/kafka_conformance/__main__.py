@@ -39,6 +39,7 @@ from barnabas.cluster.config import ClusterConfig, local
 from barnabas.cluster.config import load as load_config
 from barnabas.cluster.config.settings import Like
 from barnabas.cluster.config.shipped import CONFIGS
+from barnabas.cluster.launch.readiness import await_metadata
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.supported_apis import AdvertisedApi, shown
 
@@ -70,13 +71,14 @@ def six_nodes(like: Like) -> Iterator[tuple[str, str]]:
     config = load_config(CONFIGS / "separate-controllers.toml")
     with _started(replace(config, topic_defaults=replace(config.topic_defaults, replication=1)), like) as cluster:
         first, second, _ = cluster.kafka.split(",")
-        with closing(Scene(first, second)) as scene:
+        with closing(Scene(first, second)) as scene, cluster.admin() as admin:
             scene.find_coordinator(GROUP)
             scene.find_coordinator(TRANSACTION)
             partitions = range(offsets_partitions())
-            cluster.admin().reassign({(topic, index): [2, 3] for topic in INTERNAL_TOPICS for index in partitions})
+            admin.reassign({(topic, index): [2, 3] for topic in INTERNAL_TOPICS for index in partitions})
+            await_metadata(admin)
             scene.until(lambda found: not found.topics, "ListPartitionReassignments", topics=None)
-            cluster.admin().elect_leaders()
+            admin.elect_leaders()
         yield first, second
 
 

@@ -75,10 +75,12 @@ class Scene:
             self._connections.pop(place).socket.close()
             return None
 
-    def until(self, done: Callable[[Any], object], api: str, /, **fields: object) -> Any:  # noqa: ANN401
-        """Repeat a request until its response shows that an earlier change has taken effect."""
+    def until(self, done: Callable[[Any], object], api: str, place: str = "", /, **fields: object) -> Any:  # noqa: ANN401
+        """Repeat a request until its response shows that an earlier change has taken effect. Without `place`, ask as
+        `ask` does.
+        """
         deadline = time.monotonic() + PREPARATION_S
-        while not done(response := self.ask(api, **fields)):
+        while not done(response := self.ask_at(place, api, -1, fields) if place else self.ask(api, **fields)):
             if time.monotonic() > deadline:
                 raise TimeoutError(f"{api} is still answered with {response}")
             time.sleep(0.01)
@@ -93,13 +95,15 @@ class Scene:
         return [(VALID, valid), (UNKNOWN, self.unknown), (EMPTY, "")]
 
     def new_topic(self, configs: dict[str, str] | None = None) -> str:
-        """Create a topic with one partition, and wait until its leader serves."""
+        """Create a topic with one partition, and wait until its leader serves and the coordinator knows it."""
         name = self.new_name()
         entries = [dict(name=key, value=value) for key, value in (configs or {}).items()]
         placed = dict(num_partitions=-1, replication_factor=-1, assignments=[dict(broker_ids=[1])])
         self.ask("CreateTopics", topics=[dict(name=name, configs=entries) | placed])
         end = [dict(name=name, partitions=[dict(timestamp=-1)])]
         self.until(lambda found: not found.topics[0].partitions[0].error_code, "ListOffsets", replica_id=-1, topics=end)
+        named = dict(topics=[dict(name=name)], allow_auto_topic_creation=False)
+        self.until(lambda found: not found.topics[0].error_code, "Metadata", self._coordinator, **named)
         return name
 
     @cached_property

@@ -14,6 +14,7 @@ from barnabas.cli.main import main
 from barnabas.client import Admin
 from barnabas.client.reassignment_plans import effect_of, plan_of
 from barnabas.cluster import Cluster
+from barnabas.cluster.launch.readiness import await_metadata, catch_up
 from support.real_clusters import eventually, home
 
 Said = tuple[int, str, str]
@@ -33,11 +34,19 @@ def admin(cluster: Cluster) -> Iterator[Admin]:
 
 
 @pytest.fixture
-def type_(cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> Commands:
-    """Run a command on the cluster. Return its exit code and its output."""
+def type_(cluster: Cluster, admin: Admin, capsys: pytest.CaptureFixture[str]) -> Commands:
+    """Run a command on the cluster. Return its exit code and its output. Each command is a new client, so the brokers
+    get the time to learn of the changes before and after it.
+    """
+
+    def settle() -> None:
+        catch_up(admin)
+        await_metadata(admin, silent=set(cluster.nodes) - set(cluster.alive()))
 
     def run(*words: object) -> Said:
+        settle()
         code = main([*map(str, words), "--bootstrap", cluster.bootstrap])
+        settle()
         out, err = capsys.readouterr()
         return code, out, err
 
@@ -187,7 +196,7 @@ def test_what_moves_is_shown_and_cancelled(admin: Admin, cluster: Cluster, type_
 
 
 def test_preferred_leaders_lead_again(admin: Admin, cluster: Cluster, type_: Commands) -> None:
-    admin.create_topic("preferred", 1)
+    cluster.create_topic("preferred", 1)
     first = cluster.leader("preferred", 0)
     cluster.kill(first)
     assert eventually(lambda: cluster.leader("preferred", 0) not in (-1, first))

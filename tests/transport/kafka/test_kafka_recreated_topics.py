@@ -75,13 +75,13 @@ def cluster() -> Iterator[Cluster]:
 @pytest.mark.parametrize("client", [confluent, kafka_python, aiokafka])
 def test_each_new_topic_gets_its_records_once_and_in_order(cluster: Cluster, client: Callable) -> None:
     topic = client.__name__
-    with client(cluster.kafka) as write, cluster.admin() as admin:
+    with client(cluster.kafka) as write:
         for life in range(3):
-            admin.create_topic(topic)
+            cluster.create_topic(topic)
             values = [b"%d-%d" % (life, number) for number in range(20)]
             write(topic, values)
             assert read(cluster, topic, len(values)) == values
-            admin.delete_topic(topic)
+            cluster.delete_topic(topic)
 
 
 def read(cluster: Cluster, topic: str, count: int) -> list[bytes]:

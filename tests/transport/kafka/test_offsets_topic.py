@@ -15,6 +15,7 @@ from barnabas.actors.groups.records import Entry, OffsetKey, OffsetValue, encode
 from barnabas.actors.messages.classic_groups import JoinProtocol
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS, partition_of
+from barnabas.cluster.launch.readiness import await_metadata
 from barnabas.storage.records.batch import (
     DELETE_HORIZON,
     HEADER_SIZE,
@@ -122,6 +123,7 @@ def test_a_lag_monitor_reads_commits_of_any_size_and_the_end_of_a_deleted_topic(
         admin.set_group_offsets(group, {("orders", index): 10 + index for index in range(4)})
         admin.set_group_offsets(group, {("orders", 1): 20})
         admin.delete_topic("orders")
+        await_metadata(admin)
     monitor = confluent.Consumer({"bootstrap.servers": cluster.kafka, "group.id": "m", "enable.auto.commit": False})
     try:
         monitor.assign([confluent.TopicPartition(GROUP_OFFSETS, partition_of(group, 12), 0)])

@@ -13,6 +13,7 @@ from barnabas.actors.messages.security import AlterQuota, QuotaEntity
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import QuotaChanged
 from barnabas.actors.quota_meter import QuotaMeter, limit_of
+from barnabas.cluster.launch.readiness import await_metadata
 from barnabas.transport.kafka.messages import fetch, metadata
 from support.kafka_client import batch, produce_request
 from support.worlds.kafka_world import KafkaCluster
@@ -143,6 +144,7 @@ def test_librdkafka_hears_of_the_pauses_and_loses_nothing():
     with Cluster(3, isolation="thread") as cluster, cluster.admin() as admin:
         admin.create_topic("orders", 1)
         admin.alter_quota({RATE: 100_000, "consumer_byte_rate": 100_000}, client_id="slow")
+        await_metadata(admin)
         settings = {"bootstrap.servers": cluster.kafka, "client.id": "slow", "throttle_cb": pauses.append}
         producer = Producer(settings | {"batch.size": 20_000})
         for _ in range(30):
