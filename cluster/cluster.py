@@ -448,9 +448,15 @@ class Cluster:
         self._await_brokers()
 
     def _await_brokers(self) -> None:
+        await_metadata(self._own_admin(), BROKER_PATIENCE, set(self.nodes) - set(self._running_nodes()))
+
+    def _running_nodes(self) -> list[int]:
         in_child = self._guard is not None and self._guard.forked  # it cannot see which nodes run
-        silent = () if in_child else set(self.nodes) - set(self._running_backend().running())
-        await_metadata(self._own_admin(), BROKER_PATIENCE, silent)
+        return self.nodes if in_child else self._running_backend().running()
+
+    def _is_down(self) -> bool:
+        """Whether the cluster is stopped, or too many of its nodes are dead or paused."""
+        return self._backend is None or not can_serve(self.formatted, self._running_nodes())
 
     def leader(self, topic: str, partition: int) -> int:
         """Return the node that leads a partition, or -1 if the partition has no leader. Raises UnknownTopic."""

@@ -130,27 +130,32 @@ class Fixtures:
         name = unique_name(request.node.name)
         own = None
         if "kafka_cluster" in request.fixturenames:
-            own = _access_of("kafka_cluster", request.getfixturevalue("kafka_cluster"))
-            with Admin(own) as admin:  # the topic ends with this cluster, which may be too broken to delete it
+            own = request.getfixturevalue("kafka_cluster")
+            # The topic ends with this cluster, which may be too broken to delete it.
+            with Admin(_access_of("kafka_cluster", own)) as admin:
                 own_id = _cluster_id("kafka_cluster", admin)
                 create_on_all_replicas(admin, name, **options)
             if "kafka" not in request.fixturenames:
                 yield name
                 return
-        with self._admin_of_kafka(request) as admin:
+        circle = "kafka_topic" in _needed_by("kafka", request.node)  # then its value cannot be there yet
+        value = self.session_cluster().kafka if circle else request.getfixturevalue("kafka")
+        if isinstance(own, Cluster) and _addresses(value) == own.formatted.kafka:  # these ports may need a login
+            yield name
+            return
+        with self._admin_of_kafka(request, value) as admin:
             if own is not None and admin.describe_cluster().cluster_id == own_id:
                 yield name
                 return
             create_on_all_replicas(admin, name, **options)
             yield name
-            with unless_gone_or_kept():
-                admin.delete_topic(name)
+            if not (isinstance(value, Cluster) and value._is_down()):
+                with unless_gone_or_kept():
+                    admin.delete_topic(name)
 
     @contextmanager
-    def _admin_of_kafka(self, request: pytest.FixtureRequest) -> Iterator[Admin]:
-        """Lend an admin client of the cluster behind the fixture `kafka`, which may be the suite's own."""
-        circle = "kafka_topic" in _needed_by("kafka", request.node)  # then its value cannot be there yet
-        value = self.session_cluster().kafka if circle else request.getfixturevalue("kafka")
+    def _admin_of_kafka(self, request: pytest.FixtureRequest, value: object) -> Iterator[Admin]:
+        """Lend an admin client of the cluster behind the `value` of `kafka`, which may be the suite's own fixture."""
         session = self._session
         if session is None or (_addresses(value) is not None and _addresses(value) != session.kafka):
             request.node.stash[_OTHER_TOPIC] = True
@@ -171,8 +176,12 @@ class Fixtures:
         circle = "kafka_client_config" in _needed_by(name, request.node)
         value = self.session_cluster().kafka if circle else request.getfixturevalue(name)
         if isinstance(value, Cluster):
-            with value.admin() as admin, undoing_access_changes(admin) if name == "kafka" else nullcontext():
+            with value.admin() as admin, ExitStack() as undoing:
+                if name == "kafka":
+                    undoing.enter_context(undoing_access_changes(admin))
                 yield value.client_config
+                if value._is_down():
+                    undoing.pop_all()
             return
         if self._session is None or _addresses(value) not in (None, self._session.kafka):
             pytest.fail(

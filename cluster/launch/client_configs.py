@@ -18,7 +18,7 @@ from ..directory.own_secrets import read_secret
 from ..directory.secret_files import SecretFiles
 from ..node.login_settings import static_users, tls_settings
 from .backends import NotPossible
-from .readiness import await_metadata
+from .readiness import await_metadata, catch_up
 
 _OF_LIBRDKAFKA = {"sasl_plain_username": "sasl.username", "sasl_plain_password": "sasl.password"}
 
@@ -171,6 +171,7 @@ def _password(
         except Refused as refused:
             if refused.code is not ErrorCode.DUPLICATE_RESOURCE:  # else the list came from a broker that is behind
                 raise
+            catch_up(admin())
         await_metadata(admin())
     if known is None:
         raise ClusterRefused(f"the user {user!r} exists, and its password is not known here: give `password=`.")

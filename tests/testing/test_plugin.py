@@ -379,6 +379,44 @@ def test_the_fixtures_need_no_authorizer(tmp_path, ini):
 
 
 @pytest.mark.long
+def test_a_suites_own_kafka_may_name_a_secure_kafka_cluster(tmp_path):
+    tests = """
+        import pytest
+
+        @pytest.fixture
+        def kafka(kafka_cluster):
+            return kafka_cluster.kafka
+
+        @pytest.mark.kafka_cluster(brokers=1, isolation="thread", secure=True)
+        def test_it(kafka, kafka_topic, kafka_cluster):
+            assert kafka_cluster.leaders(kafka_topic)
+    """
+    report = run(tmp_path, tests)
+    assert "\n1 passed in " in report, report
+
+
+@pytest.mark.long
+def test_a_test_may_leave_the_cluster_of_a_suites_own_kafka_down(tmp_path):
+    tests = """
+        import pytest
+        from barnabas import Cluster
+
+        @pytest.fixture
+        def kafka():
+            with Cluster(brokers=1, isolation="thread") as cluster:
+                yield cluster
+
+        def test_killed(kafka, kafka_topic, kafka_client_config):
+            kafka.kill(1)
+
+        def test_stopped(kafka, kafka_topic, kafka_client_config):
+            kafka.stop()
+    """
+    report = run(tmp_path, tests, "-x")
+    assert "\n2 passed in " in report, report
+
+
+@pytest.mark.long
 def test_a_wrong_listener_is_reported_without_its_text(tmp_path):
     report = run(tmp_path, "def test_it(kafka): pass", ini="kafka_listeners = { users = hidden")
     assert "line 1 of kafka_listeners is no TOML table" in report and "hidden" not in report

@@ -16,6 +16,7 @@ from barnabas.testing.topics import create_on_all_replicas
 from support.kafka_client import KafkaClient
 
 KNOWN, UNKNOWN = [ErrorCode.NONE] * 3, [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] * 3
+APART = '[[node]]\nid = 1\nactors = ["controller"]\n[[node]]\nid = 2\nactors = ["broker"]\n'
 
 
 @pytest.fixture
@@ -61,9 +62,8 @@ def test_a_broker_that_cannot_learn_of_a_topic_does_not_block_the_call(cluster, 
 
 @pytest.mark.long
 def test_a_fixture_removes_the_users_of_its_test_although_the_broker_is_behind():
-    config = parse('[[node]]\nid = 1\nactors = ["controller"]\n[[node]]\nid = 2\nactors = ["broker"]\n')
     with (
-        Cluster(config=for_chaos(config), isolation="thread") as cluster,
+        Cluster(config=for_chaos(parse(APART)), isolation="thread") as cluster,
         cluster.admin() as other,
         cluster.admin() as admin,
     ):
@@ -73,3 +73,18 @@ def test_a_fixture_removes_the_users_of_its_test_although_the_broker_is_behind()
             other.create_user("of-the-test", "password")
         await_metadata(other)
         assert [user.name for user in admin.list_users()] == ["lasting"]
+
+
+@pytest.mark.long
+def test_client_config_waits_for_a_user_that_another_client_has_just_created():
+    with (
+        Cluster(
+            config=for_chaos(parse(APART)), isolation="thread", listeners=[{"protocol": "SASL_PLAINTEXT"}]
+        ) as cluster,
+        cluster.admin() as other,
+    ):
+        cluster.slow(1, 2, delay_ms=250)
+        other.create_user("billing", "password")
+        cluster.client_config("confluent-kafka", "billing", password="password")
+        with cluster.admin() as fresh:
+            assert [user.name for user in fresh.list_users()] == ["billing"]
