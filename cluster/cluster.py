@@ -435,7 +435,8 @@ class Cluster:
         self, name: str, partitions: int = -1, replication: int = -1, configs: Mapping[str, ConfigValue] | None = None
     ) -> None:
         """Create a topic, and return when every partition has a leader and every broker knows it. -1 means the
-        cluster's default. The call does not wait for a dead or paused broker, and a second at most for a slow one.
+        cluster's default. The call does not wait for a dead or paused broker. It waits about a second for one
+        that is cut off.
         """
         self._own_admin().create_topic(name, partitions, replication, configs)
         self._await_brokers()
