@@ -10,6 +10,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.bench.kafka_connection import Closed
 from barnabas.cli.main import main
 from barnabas.cluster.config import local
+from barnabas.cluster.launch.readiness import await_metadata, catch_up
 from barnabas.storage.disk.files import FileReader
 from barnabas.storage.identity import read_identity
 from barnabas.transport.kafka.messages.api_versions import ApiVersionsRequest
@@ -68,6 +69,9 @@ def test_the_command_needs_all_nodes_and_says_what_cannot_be_undone(capsys: pyte
         assert formats(cluster) == {2}
         assert upgrade() == (0, f"the cluster has gone from level 1 to level 2\n{warning}")
         assert eventually(lambda: formats(cluster) == {3})
+        with cluster.admin() as admin:
+            catch_up(admin)
+            await_metadata(admin)
         assert upgrade() == (0, "the cluster has level 2 already\n")
         code, said = upgrade("--level", "1")
         assert code == 1 and "a level never falls" in said
