@@ -1,8 +1,12 @@
 """The pytest plugin, in small projects with a pytest process of their own. None may leave a process or a file."""
 
 import re
+import signal
+from contextlib import suppress
+from subprocess import TimeoutExpired
 from textwrap import dedent
 
+import psutil
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -20,7 +24,14 @@ def begin(place, tests, *words, ini=""):
 
 def run(directory, tests, *words, ini=""):
     with home(directory) as place:
-        return "".join(begin(place, tests, *words, ini=ini).communicate(timeout=300))
+        process = begin(place, tests, *words, ini=ini)
+        try:
+            return "".join(process.communicate(timeout=300))
+        except TimeoutExpired:
+            for each in place.left():
+                with suppress(psutil.NoSuchProcess):
+                    each.send_signal(signal.SIGABRT)  # pytest then prints the stacks of all threads
+            pytest.fail("".join(["the suite hangs:\n", *process.communicate(timeout=60)]))
 
 
 SUITE = """
