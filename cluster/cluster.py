@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from .faults.time_control import TimeControl
     from .workloads.status import WorkloadStatus
 
-BROKER_PATIENCE = 1.0  # seconds; a test may have cut a broker off, and must go on before that broker is fenced
+METADATA_PATIENCE = 1.0  # seconds; a test may have cut a broker off, and must go on before that broker is fenced
 
 _started: "set[Cluster]" = set()
 """A cluster runs until `stop`, also if the program keeps only its address. Its collection would remove its data."""
@@ -449,7 +449,7 @@ class Cluster:
         self._await_brokers()
 
     def _await_brokers(self) -> None:
-        await_metadata(self._own_admin(), BROKER_PATIENCE, set(self.nodes) - set(self._running_nodes()))
+        await_metadata(self._own_admin(), METADATA_PATIENCE, set(self.nodes) - set(self._running_nodes()))
 
     def _running_nodes(self) -> list[int]:
         in_child = self._guard is not None and self._guard.forked  # it cannot see which nodes run

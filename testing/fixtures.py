@@ -138,8 +138,7 @@ class Fixtures:
             if "kafka" not in request.fixturenames:
                 yield name
                 return
-        circle = "kafka_topic" in _needed_by("kafka", request.node)  # then its value cannot be there yet
-        value = self.session_cluster().kafka if circle else request.getfixturevalue("kafka")
+        value = self._value_of("kafka", "kafka_topic", request)
         if isinstance(own, Cluster) and _addresses(value) == own.formatted.kafka:  # these ports may need a login
             yield name
             return
@@ -152,6 +151,11 @@ class Fixtures:
             if not (isinstance(value, Cluster) and value._is_down()):
                 with unless_gone_or_kept():
                     admin.delete_topic(name)
+
+    def _value_of(self, fixture: str, asker: str, request: pytest.FixtureRequest) -> object:
+        """A fixture that is built on `asker` has no value yet. It then stands for the cluster of the session."""
+        circle = asker in _needed_by(fixture, request.node)
+        return self.session_cluster().kafka if circle else request.getfixturevalue(fixture)
 
     @contextmanager
     def _admin_of_kafka(self, request: pytest.FixtureRequest, value: object) -> Iterator[Admin]:
@@ -173,15 +177,14 @@ class Fixtures:
         from ..cluster.launch.client_configs import client_config
 
         name = "kafka_cluster" if "kafka_cluster" in request.fixturenames else "kafka"
-        circle = "kafka_client_config" in _needed_by(name, request.node)
-        value = self.session_cluster().kafka if circle else request.getfixturevalue(name)
+        value = self._value_of(name, "kafka_client_config", request)
         if isinstance(value, Cluster):
             with value.admin() as admin, ExitStack() as undoing:
                 if name == "kafka":
                     undoing.enter_context(undoing_access_changes(admin))
                 yield value.client_config
                 if value._is_down():
-                    undoing.pop_all()
+                    undoing.pop_all()  # skip the undoing: no broker would answer
             return
         if self._session is None or _addresses(value) not in (None, self._session.kafka):
             pytest.fail(

@@ -49,7 +49,9 @@ def _committed(admin: Admin, broker: int, ends: dict[Partition, int]) -> bool:
 
 def await_metadata(admin: Admin, patience: float = ANSWER_PATIENCE, silent: Collection[int] = ()) -> None:
     """Wait until each broker knows all that `admin` has changed or seen. Otherwise a Kafka client may hear that a new
-    topic or user does not exist, and some clients then give up. A broker that needs more than `patience` is left out.
+    topic or user does not exist, and some clients then give up.
+
+    The function does not ask the brokers in `silent`. It gives up on the others after `patience`, without an error.
     """
     with suppress(BarnabasError):
         brokers = admin._describe([], patience, lambda cluster: cluster.brokers).wait()

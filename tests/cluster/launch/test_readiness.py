@@ -38,7 +38,7 @@ def a_follower(cluster):
 
 @pytest.mark.long
 def test_a_broker_that_gets_its_metadata_late_knows_of_a_topic_when_the_call_returns(cluster, monkeypatch):
-    monkeypatch.setattr("barnabas.cluster.cluster.BROKER_PATIENCE", 60)
+    monkeypatch.setattr("barnabas.cluster.cluster.METADATA_PATIENCE", 60)
     cluster.slow(cluster.controller(), a_follower(cluster), delay_ms=250)
     cluster.create_topic("orders", 1, 1)
     assert errors(cluster, "orders") == KNOWN
@@ -54,7 +54,7 @@ def test_a_broker_that_gets_its_metadata_late_knows_of_a_topic_when_the_call_ret
 @pytest.mark.long
 @pytest.mark.parametrize(("fault", "patience"), [("kill", 3600), ("pause", 3600), ("isolate", 0.1)])
 def test_a_broker_that_cannot_learn_of_a_topic_does_not_block_the_call(cluster, monkeypatch, fault, patience):
-    monkeypatch.setattr("barnabas.cluster.cluster.BROKER_PATIENCE", patience)
+    monkeypatch.setattr("barnabas.cluster.cluster.METADATA_PATIENCE", patience)
     getattr(cluster, fault)(a_follower(cluster))
     cluster.create_topic("orders", 1, 1)
     assert len(cluster.leaders("orders")) == 1
