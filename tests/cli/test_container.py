@@ -17,12 +17,11 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
 from barnabas.cli import main
-from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.cluster.directory.layout import read_formatted
 from support.certificates import Authority
 from support.logins import LIBRARIES, round_trip, settings
-from support.real_clusters import home
+from support.real_clusters import home, own_ports
 
 RECIPE = (CONFIGS / "examples" / "Containerfile").read_text()
 COMPOSE = (CONFIGS / "examples" / "compose.yaml").read_text()
@@ -87,7 +86,7 @@ class Image:
 
     def __init__(self, place):
         self.place, self.root = place, place.directory / "root"
-        self.inside, self.outside = free_ports([Endpoint("127.0.0.1", 0)] * 2)
+        self.inside, self.outside = own_ports(2)
         path = os.pathsep.join([f"{self.root}/usr/bin", str(Path(sys.executable).parent), os.environ["PATH"]])
         place.env = {name: value for name, value in place.env.items() if "KAFKA_" not in name} | {"PATH": path}
         self.configure(re.search(r"^ENV (.*)", RECIPE, re.MULTILINE)[1])

@@ -7,12 +7,12 @@ import pytest
 
 from barnabas.cli import clusters, main
 from barnabas.cli.common.cluster_options import named_config
-from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
+from barnabas.cluster.config.addresses import is_taken
 from barnabas.cluster.config.loading import local, parse
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import read_formatted
 from barnabas.cluster.launch import restart_policy
-from support.real_clusters import home
+from support.real_clusters import home, own_ports
 
 
 @pytest.fixture
@@ -23,7 +23,7 @@ def place(tmp_path, monkeypatch):
 
 
 def test_up_starts_one_broker_at_a_fixed_port_with_faults_allowed(place):
-    [free] = free_ports([Endpoint("127.0.0.1", 0)])
+    [free] = own_ports(1)
     started = place.barnabas("up", "-d", "--kafka", free.port, "--brokers", 1, "--chaos")
     assert f"for Kafka clients: {free.plain}\n" in started.out and is_taken(free)
     assert main.main(["down"]) == 0

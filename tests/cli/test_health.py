@@ -20,10 +20,9 @@ from barnabas.cli import health
 from barnabas.cli.main import main
 from barnabas.cli.topic_sizes import size_text
 from barnabas.cluster import catalogue
-from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.monitoring.json_log import ERRORS, WARNINGS
-from support.real_clusters import eventually, home
+from support.real_clusters import eventually, home, own_ports
 
 
 @pytest.fixture
@@ -125,7 +124,7 @@ def test_data_that_is_pinned_to_level_1_gets_no_metrics(tmp_path):
 def test_commands_name_the_ports_for_metrics_that_are_served(tmp_path):
     with home(tmp_path) as place:
         nodes = "".join(f'[[node]]\nid = {number}\nmetrics = "127.0.0.1:0"\n' for number in (1, 2))
-        [taken] = free_ports([Endpoint("127.0.0.1", 0)])
+        [taken] = own_ports(1)
         (tmp_path / "c.toml").write_text(f'{nodes}[[node]]\nid = 3\nmetrics = "{taken.plain}"\n', "utf-8")
         assert f"http://{taken.plain}/metrics" in place.barnabas("up", tmp_path / "c.toml", "--detach").out
         added = place.barnabas("broker", "add").out
@@ -157,7 +156,7 @@ def test_a_size_has_its_unit(size, text):
 
 
 def test_a_container_writes_json_lines_and_serves_metrics(tmp_path):
-    kafka, metrics = (each.plain for each in free_ports([Endpoint("127.0.0.1", 0)] * 2))
+    kafka, metrics = (each.plain for each in own_ports(2))
     with home(tmp_path) as place:
         place.env |= {
             "KAFKA_LISTENERS": f"PLAINTEXT://{kafka}",

@@ -9,9 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.shipped import CONFIGS
-from support.real_clusters import home
+from support.real_clusters import home, own_ports
 
 EXAMPLES = CONFIGS / "examples"
 
@@ -19,7 +18,7 @@ EXAMPLES = CONFIGS / "examples"
 @pytest.mark.long
 @pytest.mark.skipif(find_spec("pip") is None, reason="pip is not installed")
 def test_the_steps_of_the_job_run(tmp_path):
-    [free] = free_ports([Endpoint("127.0.0.1", 0)])
+    [free] = own_ports(1)
     steps = re.findall(r"run: (.*)", (EXAMPLES / "github-actions.yml").read_text().replace("9092", str(free.port)))
     (tmp_path / "requirements-test.txt").write_text("--no-index\nbarnabas\n")  # it is installed already
     (tmp_path / "npm").write_text(

@@ -6,8 +6,8 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.cli.kafka_scripts import api_versions, topics
-from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.launch.container_data import IMAGE_ROOT
+from support.real_clusters import own_ports
 
 pytestmark = pytest.mark.xdist_group("kafka_scripts")
 
@@ -81,7 +81,7 @@ def test_zookeeper_stands_for_the_listener_in_a_mounted_file(server, tmp_path, m
 
 
 def test_without_a_broker_both_fail(tmp_path, capsys):
-    [nobody] = free_ports([Endpoint("127.0.0.1", 0)])
+    [nobody] = own_ports(1)
     (tmp_path / "client.properties").write_text("default.api.timeout.ms = 1\n")
     words = ["--bootstrap-server", nobody.plain, "--command-config", str(tmp_path / "client.properties")]
     assert (topics.main([*words, "--list"]), api_versions.main(words)) == (1, 1)

@@ -12,10 +12,15 @@ import time
 import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
+from itertools import cycle, islice
 from pathlib import Path
+from random import SystemRandom
 from typing import NamedTuple
 
 import psutil  # type: ignore[import-untyped]
+
+from barnabas.cluster.config.addresses import Endpoint, is_taken
 
 MARK = "BARNABAS_TEST"
 
@@ -94,6 +99,23 @@ def home(directory: Path) -> Iterator[Home]:
     finally:
         for process in made.left():
             os.kill(process.pid, signal.SIGKILL)
+
+
+def own_ports(count: int) -> list[Endpoint]:
+    """Return free ports for a program that binds them later. Unlike those of `free_ports`, no cluster or other worker
+    of this run takes them meanwhile.
+    """
+    free = (port for port in _ports_of_worker() if not is_taken(Endpoint("0.0.0.0", port)))
+    return [Endpoint("127.0.0.1", port) for port in islice(free, count)]
+
+
+@cache
+def _ports_of_worker() -> Iterator[int]:
+    """The ports are below those that clusters choose, and below Kafka's usual ones, which tests replace in texts."""
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    ports = range(2_048 + worker, 8_000, workers)
+    return cycle(SystemRandom().sample(ports, len(ports)))  # another run on this machine has another order
 
 
 def eventually(condition: object, timeout: float = 20.0) -> bool:

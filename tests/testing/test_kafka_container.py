@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
+from barnabas.cluster.config.addresses import is_taken
 from barnabas.cluster.config.loading import ConfigError
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.testing import KafkaContainer
 from support.certificates import Authority
 from support.logins import LIBRARIES, round_trip, settings
-from support.real_clusters import eventually
+from support.real_clusters import eventually, own_ports
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "containers.md"
 
@@ -59,7 +59,7 @@ def test_each_method_does_what_the_page_says():
 
 
 def test_a_broker_runs_from_start_to_stop_with_its_variables_and_its_port():
-    [free] = free_ports([Endpoint("127.0.0.1", 0)])
+    [free] = own_ports(1)
     container = KafkaContainer("confluentinc/cp-kafka:7.6.0", 29093, mem_limit="1g", volumes=[("a", "b", "ro")])
     container.with_env("KAFKA_CFG_NUM_PARTITIONS", 3).with_bind_ports(29093, free.port).with_cluster_id("chosen")
     container.with_envs(KAFKA_BROKER_ID="0", KAFKA_CREATE_TOPICS="users:2:1", KAFKA_HEAP_OPTS="-Xmx1g")

@@ -10,13 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.actors.metadata.broker_config_table import TABLE
-from barnabas.cluster.config.addresses import Endpoint, free_ports, parse_address
+from barnabas.cluster.config.addresses import parse_address
 from barnabas.cluster.config.loading import ConfigError, local
 from barnabas.cluster.config.settings import Topic
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, Listener
 from barnabas.cluster.launch.container_data import IMAGE_ROOT, mounted_properties, mounted_volume, prepare_broker
 from barnabas.cluster.launch.kafka_environment import read_service
+from support.real_clusters import own_ports
 
 HOST = socket.gethostname()
 
@@ -204,7 +205,7 @@ def test_the_data_of_kafka_is_refused_and_left_alone(tmp_path):
 
 def test_no_port_of_the_node_is_that_of_a_listener(tmp_path):
     [before] = format_cluster(local(1, data=str(tmp_path))).config.nodes
-    [free] = free_ports([Endpoint("127.0.0.1", 0)])
+    [free] = own_ports(1)
     listeners = f"_LISTENERS=A://{free.plain},B://{before.endpoint.plain}"
     [node] = prepare_broker(service(listeners), tmp_path, print).config.nodes
     assert before.endpoint not in node.endpoints

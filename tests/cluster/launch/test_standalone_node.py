@@ -11,14 +11,13 @@ from pathlib import Path
 import pytest
 
 from barnabas import Admin, Producer
-from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.loading import ClusterConfig, parse
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.directory.process_registry import living
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node, voter_directory_id
 from barnabas.cluster.node.assembly import raft_config
-from support.real_clusters import Home, eventually, home
+from support.real_clusters import Home, eventually, home, own_ports
 
 
 @pytest.fixture
@@ -29,7 +28,7 @@ def place(tmp_path: Path) -> Iterator[Home]:
 
 def three(data: Path) -> str:
     """A cluster file with fixed ports, as separate machines need it."""
-    ports = [endpoint.port for endpoint in free_ports([Endpoint("127.0.0.1", 0)] * 9)]
+    ports = [endpoint.port for endpoint in own_ports(9)]
     nodes = [
         f'[[node]]\nid = {number}\naddress = "127.0.0.1:{asked}"\nbroadcast = "127.0.0.1:{told}"\n'
         f'kafka = "127.0.0.1:{kafka}"\n'

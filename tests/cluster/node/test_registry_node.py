@@ -21,7 +21,6 @@ from barnabas import Cluster
 from barnabas.cli.chaos.plan import plan
 from barnabas.cli.chaos.scenario import ClusterPart, RandomPart, Scenario
 from barnabas.cli.main import main
-from barnabas.cluster.config.addresses import Endpoint, free_ports
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.config.overrides import with_registry
 from barnabas.cluster.directory.event_file import Tails
@@ -36,7 +35,7 @@ from barnabas.cluster.launch.scaling import added, removed, stopped
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import stop
 from barnabas.cluster.node import registry_libraries
-from support.real_clusters import eventually
+from support.real_clusters import eventually, own_ports
 from support.registry import Rest, record
 
 BROKER = '[[node]]\nid = 1\naddress = "127.0.0.1:7001"\nbroadcast = 7002\n'
@@ -72,7 +71,7 @@ def command(capsys):
 
 
 def ports(count):
-    return [endpoint.port for endpoint in free_ports([Endpoint("127.0.0.1", 0)] * count)]
+    return [endpoint.port for endpoint in own_ports(count)]
 
 
 # --- The cluster file ---
