@@ -2,6 +2,7 @@
 
 import argparse
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 from .common.arguments import (
@@ -165,6 +166,7 @@ def _kept(description: "Described", broker: int) -> list[tuple[str, int]]:
 
 
 def run_add(arguments: argparse.Namespace) -> int:
+    from ..cluster.config.held_ports import HeldPorts
     from ..cluster.config.loading import load
     from ..cluster.directory.discovery import find
     from ..cluster.directory.layout import ClusterRefused
@@ -180,8 +182,9 @@ def run_add(arguments: argparse.Namespace) -> int:
         nodes = newcomers(before, load(arguments.config, secure=before.config.cluster.secure))
     else:
         nodes = [another(before, arguments.id, arguments.rack)]
-    formatted = added(before, nodes)
-    started = start(formatted, ForkServer(formatted, run_forked), [node.id for node in nodes])
+    with closing(HeldPorts()) as ports:
+        formatted = added(before, nodes, ports)
+        started = start(formatted, ForkServer(formatted, run_forked), [node.id for node in nodes])
     if started.troubles:
         raise ClusterRefused(" ".join(started.troubles))
     for node in nodes:

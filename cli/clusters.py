@@ -5,6 +5,7 @@ import itertools
 import sys
 import time
 from collections.abc import Callable
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 from ..cluster.config.shipped import CONFIGS
@@ -29,6 +30,7 @@ from .common.majority import broker_state, lost_since, warn_if_lost
 
 if TYPE_CHECKING:
     from ..client import Admin
+    from ..cluster.config.held_ports import HeldPorts
     from ..cluster.config.settings import ClusterConfig
     from ..cluster.directory.layout import FormattedCluster
     from ..cluster.launch.fork_server import ForkServer
@@ -105,6 +107,13 @@ def register(commands: Commands) -> None:
 
 
 def run_up(arguments: argparse.Namespace) -> int:
+    from ..cluster.config.held_ports import HeldPorts
+
+    with closing(HeldPorts()) as ports:
+        return _up(arguments, ports)
+
+
+def _up(arguments: argparse.Namespace, ports: "HeldPorts") -> int:
     from ..cluster.config.listeners import open_port_warning
     from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.launch.supervisor import choosing_ports, stop
@@ -129,7 +138,7 @@ def run_up(arguments: argparse.Namespace) -> int:
     interrupt_on_ending_signals()
     attempts = itertools.count()
     formatted, launcher, started = choosing_ports(
-        lambda: _start(config, opening=arguments.secure is False, announce=next(attempts) == 0)
+        lambda: _start(config, ports, opening=arguments.secure is False, announce=next(attempts) == 0)
     )
     try:
         gone = {report.node for report in started.ended}
@@ -225,7 +234,9 @@ def _refuse_takeover(name: str, config: "ClusterConfig") -> None:
         )
 
 
-def _start(config: "ClusterConfig", *, opening: bool, announce: bool) -> "tuple[FormattedCluster, ForkServer, Started]":
+def _start(
+    config: "ClusterConfig", ports: "HeldPorts", *, opening: bool, announce: bool
+) -> "tuple[FormattedCluster, ForkServer, Started]":
     """Start the cluster. Return it with its launcher and the state of its nodes. If this raises an exception, no
     process is left.
     """
@@ -235,7 +246,8 @@ def _start(config: "ClusterConfig", *, opening: bool, announce: bool) -> "tuple[
     from ..cluster.launch.supervisor import prepare, start_links
     from .common.output import counted
 
-    formatted = prepare(config, opening=opening)
+    ports.close()  # those of an attempt that has failed
+    formatted = prepare(config, opening=opening, held=ports)
     if announce:
         nodes = counted(len(formatted.config.nodes), "node")
         print(f"starting {nodes} of {config.cluster.name} in {formatted.directory}", flush=True)

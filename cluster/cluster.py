@@ -30,6 +30,7 @@ from ..client.internals.green_threads import refuse_green_threads
 from ..client.internals.signatures import checked
 from ..transport.clock import monotonic
 from .config.broker_configs import with_like, with_topic_defaults
+from .config.held_ports import HeldPorts
 from .config.loading import ClusterConfig, load, local
 from .config.overrides import (
     Listeners,
@@ -149,6 +150,7 @@ class Cluster:
         self._guard: ForkGuard | None = None  # None: the cluster was not started yet
         self._formatted: FormattedCluster | None = None
         self._backend: NodeBackend | None = None
+        self._ports = HeldPorts()
         self._admin: Admin | None = None
         self._admin_forks = 0  # tells the process that created `_admin`: a forked child needs its own
         self._origin: Snapshot | None = None  # None: this cluster is not a fork
@@ -178,7 +180,7 @@ class Cluster:
             if self._origin is not None:
                 check_usable(self._origin)
                 copy_identities(self._origin, directory)
-            self._formatted = prepare(self._configured(directory), opening=self._secure is False)
+            self._formatted = prepare(self._configured(directory), opening=self._secure is False, held=self._ports)
             hosting = ProcessBackend if self._isolation == "process" else ThreadBackend
             self._backend = hosting(self._formatted, temporary=temporary)
             if self._origin is None:
@@ -232,6 +234,7 @@ class Cluster:
         if self._backend is not None:
             self._backend.close()
             self._backend = None
+        self._ports.close()
         self._formatted = None
         if temporary:
             shutil.rmtree(directory, ignore_errors=True)  # the launcher removes it too, unless it was killed

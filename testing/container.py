@@ -19,6 +19,7 @@ from ..client.internals.signatures import checked
 from ..client.user_text import read_user_file
 from ..cluster.cluster import Cluster
 from ..cluster.config.addresses import Endpoint, free_ports
+from ..cluster.config.held_ports import HeldPorts
 from ..cluster.config.link_ports import LOOPBACK
 from ..cluster.config.settings import KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig
 from ..cluster.directory.layout import LOG_FILE, ClusterRefused
@@ -149,12 +150,12 @@ class KafkaContainer:
         """Start the broker, and return when it serves. It waits as long as the start makes progress."""
         if self._cluster is not None:
             return self
-        with ExitStack() as failure:
+        with ExitStack() as failure, closing(HeldPorts()) as ports:
             files = failure.enter_context(closing(ContainerFiles(self._mounts)))
             service = read_service(self._variables(), locate=files.locate, port=self.port)
             if ignored := sorted({*service.ignored, *self._misleading(), *files.unused()}):
                 warnings.warn(f"Barnabas ignores {', '.join(ignored)}", RuntimeWarning, stacklevel=2)
-            cluster = _NamedCluster(config=replace(service.config, nodes=(self._node(service),)))
+            cluster = _NamedCluster(config=replace(service.config, nodes=(self._node(service, ports),)))
             cluster.cluster_id = service.cluster_id
             failure.enter_context(cluster)
             if service.users:
@@ -165,14 +166,14 @@ class KafkaContainer:
         self._cluster, self._files = cluster, files
         return self
 
-    def _node(self, service: Service) -> NodeConfig:
+    def _node(self, service: Service, ports: HeldPorts) -> NodeConfig:
         [node], [listener] = service.config.nodes, service.listeners
         place = Endpoint(LOOPBACK, self._host_port)
         if listener.protocol == "PLAINTEXT":
             return replace(node, kafka=place.plain)
         advertised = ""
         if listener.has_tls:  # certificates for testcontainers have this name
-            [place] = free_ports([place])
+            [place] = free_ports([place], ports)
             advertised = f"localhost:{place.port}"
         return replace(
             node, kafka=NO_KAFKA_PORT, listeners=(replace(listener, address=place.plain, advertised=advertised),)

@@ -1,6 +1,7 @@
 """`controller list|add|remove|replace|recover`: show and change which controllers vote."""
 
 import argparse
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 from ..common.arguments import Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, seconds, whole
@@ -117,6 +118,7 @@ def _rows(quorum: "QuorumDescribed") -> list[dict[str, object]]:
 
 def run_add(arguments: argparse.Namespace) -> int:
     from ...client.internals.quorum_core import observer_in, voter_in
+    from ...cluster.config.held_ports import HeldPorts
     from ...cluster.directory.discovery import existing
     from ...cluster.launch.scaling import with_controller
 
@@ -127,7 +129,8 @@ def run_add(arguments: argparse.Namespace) -> int:
         listed = formatted is not None and any(node.id == number for node in formatted.config.nodes)
         if formatted is not None and voter_in(quorum, number) is None and (listed or observer is None):
             _refuse_foreign_broker(admin, formatted, number)
-            _start(formatted, number, changed=with_controller(formatted, number))
+            with closing(HeldPorts()) as ports:
+                _start(formatted, number, changed=with_controller(formatted, number, ports))
         admin.add_controller(number, arguments.timeout)
         _done(arguments, admin, f"controller {number} votes")
     if formatted is not None and not arguments.json:

@@ -1,12 +1,16 @@
 """Parses addresses of the form `tcp://HOST:PORT` (the scheme is optional), and chooses free ports."""
 
+import errno
 import ipaddress
+import os
 import re
-import socket
+from collections.abc import Collection, Iterable
+from contextlib import closing
 from random import SystemRandom
 from typing import NamedTuple
 
 from ...transport.endpoints import EVERY_INTERFACE, is_bound
+from .held_ports import HeldPorts
 
 EXPECTED = '"HOST:PORT" or "tcp://HOST:PORT" with a port from 0 to 65535'
 
@@ -75,28 +79,25 @@ def parse_address(text: str) -> Endpoint | None:
     return Endpoint(host, int(match["port"]))
 
 
-def free_ports(endpoints: list[Endpoint]) -> list[Endpoint]:
-    """Return the same endpoints, with each port 0 replaced by a port that was free a moment ago.
+def free_ports(endpoints: list[Endpoint], held: HeldPorts | None = None) -> list[Endpoint]:
+    """Return the same endpoints, with each port 0 replaced by a free port, which `held` holds from now on. No two are
+    equal. Without `held` another program may take them: bind them soon.
 
-    The function holds every chosen port until it returns, so no two are equal. Then it releases them: bind them soon.
     Raises OSError if it finds no free port after many tries.
     """
-    chosen: list[Endpoint] = []
-    held: list[socket.socket] = []
-    taken = {endpoint.port for endpoint in endpoints}
-    try:
-        for endpoint in endpoints:
-            port = endpoint.port
-            while port == 0 or (endpoint.port == 0 and port in taken):
-                listener = _listener(endpoint.host.strip("[]"))
-                held.append(listener)
-                port = int(listener.getsockname()[1])
-            taken.add(port)
-            chosen.append(Endpoint(endpoint.host, port))
-    finally:
-        for listener in held:
-            listener.close()
-    return chosen
+    if held is None:
+        with closing(HeldPorts()) as meanwhile:
+            return free_ports(endpoints, meanwhile)
+    given = {endpoint.port for endpoint in endpoints}
+    share_ports(endpoints, held)
+    return [each if each.port else Endpoint(each.host, _draw(each.host, given, held)) for each in endpoints]
+
+
+def share_ports(endpoints: Iterable[Endpoint], held: HeldPorts) -> None:
+    """Keep other clusters from choosing these ports."""
+    for endpoint in endpoints:
+        if PORTS[0] <= endpoint.port <= PORTS[1]:
+            held.share(endpoint.port)
 
 
 def is_taken(endpoint: Endpoint) -> bool:
@@ -104,20 +105,19 @@ def is_taken(endpoint: Endpoint) -> bool:
     return is_bound(endpoint.host.strip("[]"), endpoint.port)
 
 
-def _listener(host: str) -> socket.socket:
-    """Return a socket that is bound to a free port outside the range for outgoing connections.
+def _draw(host: str, given: Collection[int], held: HeldPorts) -> int:
+    """Take a free port outside the range for outgoing connections.
 
     The system gives outgoing connections ports from 32768 (Linux) or 49152 (macOS) on. If a node had such a port, any
-    outgoing connection could take the port while the node restarts, even a connection attempt to this node.
+    outgoing connection could take the port while the cluster is stopped, even a connection attempt to this node.
     """
-    listener = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
-    for tries_left in reversed(range(TRIES)):
-        try:
-            listener.bind((host, _random.randint(*PORTS)))
-        except OSError:
-            if not tries_left:
-                listener.close()
-                raise
-        else:
-            break
-    return listener
+    refusal = OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
+    for _ in range(TRIES):
+        if (port := _random.randint(*PORTS)) not in given:
+            try:
+                held.take(host, port)
+            except OSError as error:
+                refusal = error
+            else:
+                return port
+    raise refusal

@@ -11,10 +11,12 @@ after a restart.
 """
 
 from collections.abc import Iterator
+from contextlib import closing
 
 from msgspec import Struct
 
-from .addresses import Endpoint, free_ports, is_taken, parse_address
+from .addresses import Endpoint, free_ports, parse_address
+from .held_ports import HeldPorts
 from .settings import ClusterConfig, NodeConfig
 
 LINKS = -1
@@ -44,15 +46,21 @@ def pairs(config: ClusterConfig) -> Iterator[tuple[NodeConfig, NodeConfig]]:
     return ((source, target) for source in config.nodes for target in config.nodes if source.id != target.id)
 
 
-def link_ports(config: ClusterConfig, before: LinkPorts | None) -> LinkPorts | None:
+def link_ports(config: ClusterConfig, before: LinkPorts | None, held: HeldPorts | None = None) -> LinkPorts | None:
     """Choose the ports of the proxy, the same as at the last start if possible. The nodes must already have their
     ports. Returns None if links are direct.
     """
     if config.cluster.links == "direct":
         return None
+    if held is None:
+        with closing(HeldPorts()) as meanwhile:
+            return link_ports(config, before, meanwhile)
     if before is not None:
-        last = [before.control, *(way.address for way in before.ways)]
-        if any(is_taken(_endpoint(address)) for address in last):
+        last = [
+            before.control,
+            *(address for way in before.ways for address in (way.address, way.broadcast) if address),
+        ]
+        if not held.take_again(map(_endpoint, last)):
             before = None  # a copy of this cluster may listen there: see `ports`
     known = {} if before is None else {(way.source, way.target): way for way in before.ways}
     free = str(Endpoint(LOOPBACK, 0))
@@ -61,7 +69,7 @@ def link_ports(config: ClusterConfig, before: LinkPorts | None) -> LinkPorts | N
         way = known.get((source.id, target.id))
         asked += [free, free] if way is None else [way.address, way.broadcast or free]
     own = [endpoint for node in config.nodes for endpoint in node.endpoints]
-    chosen = map(str, free_ports([*own, *map(_endpoint, asked)])[len(own) :])
+    chosen = map(str, free_ports([*own, *map(_endpoint, asked)], held)[len(own) :])
     control = next(chosen)
     ways = []
     for source, target in pairs(config):

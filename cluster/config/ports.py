@@ -4,16 +4,18 @@
     config = chosen_ports(asked, stored.config)         # the free ports of the last start, or new ones
     free = free_addresses(asked, config)                # the automatically chosen ones, to be stored
 
-A restart keeps the ports, so that clients find the cluster again. But if another program listens at one of the free
+A restart keeps the ports, so that clients find the cluster again. But if another program has one of the free
 ports, all free ports are chosen again, not only this one. That program may be a copy of this cluster, and a node of one
 cluster must not listen where the nodes of the other cluster connect.
 """
 
 from collections.abc import Collection, Iterator
+from contextlib import closing
 
 from msgspec.structs import replace
 
-from .addresses import Endpoint, is_taken
+from .addresses import Endpoint
+from .held_ports import HeldPorts
 from .settings import ClusterConfig, NodeConfig
 
 
@@ -42,12 +44,16 @@ def _by_purpose(node: NodeConfig) -> dict[int | str, Endpoint]:
     return dict(zip(purposes, node.endpoints, strict=True))
 
 
-def chosen_ports(asked: ClusterConfig, before: ClusterConfig | None) -> ClusterConfig:
-    """Return the same cluster with a free port for each port 0. Start it soon: another program may take new ports."""
+def chosen_ports(asked: ClusterConfig, before: ClusterConfig | None, held: HeldPorts | None = None) -> ClusterConfig:
+    """Return the same cluster with a free port for each port 0. Another program may take them, unless `held` holds
+    them.
+    """
+    if held is None:
+        with closing(HeldPorts()) as meanwhile:
+            return chosen_ports(asked, before, meanwhile)
     kept = kept_ports(asked, before)
-    if any(is_taken(now) for wanted, now in _pairs(asked, kept) if wanted.port == 0 and now.port != 0):
-        kept = asked
-    return kept.with_ports()
+    again = held.take_again(now for wanted, now in _pairs(asked, kept) if wanted.port == 0 and now.port != 0)
+    return (kept if again else asked).with_ports(held)
 
 
 def free_addresses(asked: ClusterConfig, chosen: ClusterConfig) -> tuple[str, ...]:

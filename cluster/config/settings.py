@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from ...storage.identity import FORMAT_OF_LEVEL
 from ...storage.limits import DEFAULT_MAP_BYTES, MAX_BATCH
 from .addresses import Endpoint, free_ports, parse_address
+from .held_ports import HeldPorts
 
 MIB = 1024 * 1024
 DAY_MS = 24 * 60 * 60 * 1000
@@ -391,11 +392,11 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
         """Return the same cluster with another data directory. Nodes that have a `data` of their own keep it."""
         return replace(self, cluster=replace(self.cluster, data=directory))
 
-    def with_ports(self) -> "ClusterConfig":
-        """Return the same cluster with a free port for each port 0. Start it soon: another program may take these
-        ports.
+    def with_ports(self, held: HeldPorts | None = None) -> "ClusterConfig":
+        """Return the same cluster with a free port for each port 0. Another program may take them, unless `held` holds
+        them.
         """
-        chosen = iter(free_ports([endpoint for node in self.nodes for endpoint in node.endpoints]))
+        chosen = iter(free_ports([endpoint for node in self.nodes for endpoint in node.endpoints], held))
         return replace(self, nodes=tuple(node.listening_at(islice(chosen, len(node.endpoints))) for node in self.nodes))
 
 

@@ -34,6 +34,7 @@ from ...storage.identity import (
     write_identity,
 )
 from ...storage.uuids import format_uuid
+from ..config.held_ports import HeldPorts
 from ..config.link_ports import link_ports
 from ..config.ports import chosen_ports, free_addresses
 from ..config.settings import ClusterConfig, NodeConfig
@@ -68,8 +69,9 @@ files counts as empty.
 """
 
 
-def format_cluster(config: ClusterConfig) -> FormattedCluster:
-    """Choose ports, check or write the identity of every node's directory, and write the runtime file.
+def format_cluster(config: ClusterConfig, held: HeldPorts | None = None) -> FormattedCluster:
+    """Choose ports, check or write the identity of every node's directory, and write the runtime file. `held` holds
+    the ports.
 
     If the cluster was started before, a node whose directory cannot be used does not stop the others, as long as they
     can serve without it. The function writes nothing into such a directory.
@@ -103,8 +105,8 @@ def format_cluster(config: ClusterConfig) -> FormattedCluster:
         directories[node.id] = identity.directory_id
         if node.id in first and node.id in identity.voters:
             founders[node.id] = identity.directory_id
-    asked, config = config, chosen_ports(config, None if stored is None else stored.config)
-    links = link_ports(config, None if stored is None else stored.links)
+    asked, config = config, chosen_ports(config, None if stored is None else stored.config, held)
+    links = link_ports(config, None if stored is None else stored.links, held)
     formatted = FormattedCluster(
         cluster_id,
         config,

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from ..config.held_ports import HeldPorts
 from ..config.ports import free_addresses
 from ..config.settings import FREE_KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig
 from ..directory.discovery import existing
@@ -42,7 +43,7 @@ def newcomers(formatted: FormattedCluster, config: ClusterConfig) -> list[NodeCo
     return nodes
 
 
-def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> FormattedCluster:
+def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig], held: HeldPorts | None = None) -> FormattedCluster:
     """Create the directories of new nodes, choose their ports, and add them to the cluster. Start them afterwards."""
     _refuse_proxy(formatted)
     asked = replace(formatted.config, nodes=(*formatted.config.nodes, *nodes))
@@ -65,7 +66,7 @@ def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig]) -> Formatted
             identity = later_identity(formatted, node)
             make_identity(directory, identity)
         directories[node.id] = identity.directory_id
-    config = asked.with_ports()
+    config = asked.with_ports(held)
     free = (*formatted.free, *free_addresses(asked, config))
     grown = replace(formatted, config=config, directories=directories, free=free)
     secure_directories(grown)
@@ -81,13 +82,13 @@ def _refuse_proxy(formatted: FormattedCluster) -> None:
         )
 
 
-def with_controller(formatted: FormattedCluster, node_id: int) -> bool:
+def with_controller(formatted: FormattedCluster, node_id: int, held: HeldPorts | None = None) -> bool:
     """Give this machine a controller with this id: as a new node that is a broker too, or beside the broker with this
     id. Return whether anything has changed. The caller then starts or restarts the node.
     """
     node = next((node for node in formatted.config.nodes if node.id == node_id), None)
     if node is None:
-        added(formatted, [replace(another(formatted, node_id), actors=("controller", "broker"))])
+        added(formatted, [replace(another(formatted, node_id), actors=("controller", "broker"))], held)
         return True
     if node.is_client:
         raise ClusterRefused(

@@ -1,6 +1,6 @@
 """Starts and stops the processes of a cluster.
 
-    formatted = prepare(config)                # checks identities and chooses ports; refuses a running cluster
+    formatted = prepare(config, held=ports)    # checks identities and chooses ports; refuses a running cluster
     start_links(formatted, launcher)           # starts the proxy between the nodes, if the cluster has one
     start(formatted, launcher)                 # starts all nodes, see `startup`
     stop(directory)                            # SIGTERM, then SIGKILL; on return no process is alive
@@ -17,6 +17,7 @@ from typing import TypeVar
 from ...actors.quorum.voters import is_majority
 from ...storage.disk.reserved_space import release_for_start
 from ...transport.clock import monotonic
+from ..config.held_ports import HeldPorts
 from ..config.link_ports import LINKS
 from ..config.settings import ClusterConfig
 from ..directory.formatting import format_cluster, refuse_if_in_use
@@ -46,9 +47,10 @@ SUPERVISOR_PATIENCE = 1.0
 _T = TypeVar("_T")
 
 
-def prepare(config: ClusterConfig, *, opening: bool = False) -> FormattedCluster:
+def prepare(config: ClusterConfig, *, opening: bool = False, held: HeldPorts | None = None) -> FormattedCluster:
     """Format the cluster on the disk, so that it can be started. Raises ClusterRefused if it is running or cannot
-    start. Only with `opening` may a secure cluster become an open one.
+    start. Only with `opening` may a secure cluster become an open one. `held` holds the ports: close it when the
+    cluster has ended.
     """
     if config.registry is not None:
         need_libraries()
@@ -73,7 +75,7 @@ def prepare(config: ClusterConfig, *, opening: bool = False) -> FormattedCluster
     end_links(directory)  # the proxy stays alive if all nodes were killed
     forget(directory)
     forget_control(directory)
-    formatted = format_cluster(config)
+    formatted = format_cluster(config, held)
     secure_directories(formatted)
     return formatted
 

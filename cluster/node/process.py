@@ -10,6 +10,7 @@ import signal
 import sys
 import warnings
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,8 @@ from ...storage.disk.interface import StorageError
 from ...storage.identity import ForeignDirectory
 from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ended, Ending, NodeLoop
+from ..config.addresses import share_ports
+from ..config.held_ports import HeldPorts
 from ..config.link_ports import LINKS
 from ..directory.formatting import claim_directory
 from ..directory.layout import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedCluster
@@ -97,9 +100,11 @@ def run_node(
     interruptible = foreground and signal.getsignal(signal.SIGINT) is not signal.SIG_IGN
     try:
         endings = (signal.SIGTERM, *(signal.SIGINT,) * interruptible)
-        ended = _live(
-            formatted, node_id, directory, channel, endings, say, None if json_log is None else json_log.event
-        )
+        with closing(HeldPorts()) as ports:  # the command that has chosen the ports may end before the cluster does
+            share_ports((endpoint for each in formatted.config.nodes for endpoint in each.endpoints), ports)
+            ended = _live(
+                formatted, node_id, directory, channel, endings, say, None if json_log is None else json_log.event
+            )
     except TransportError as error:
         sentence = f"node {node_id} cannot start: {with_advice(error)}"
         return failed(sentence, error.address if isinstance(error, PortTaken) else "")

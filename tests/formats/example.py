@@ -7,18 +7,17 @@ from __future__ import annotations
 
 import base64
 import json
-import random
 import re
 import socket
 import struct
 import tarfile
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from barnabas import Admin, Consumer
-from support.real_clusters import Home
+from support.real_clusters import Home, own_ports
 
 DATA = "barnabas-data"
 """The data directory within an archive: where `barnabas` looks for a cluster by itself."""
@@ -39,30 +38,13 @@ def unpack(archive: Path, home: Home) -> Path:
     runtime = data / "cluster.json"
     text = runtime.read_text("utf-8")
     ports = sorted(set(_LOOPBACK_PORT.findall(text)))
-    chosen = dict(zip(ports, free_ports(len(ports)), strict=True))
+    chosen = dict(zip(ports, (free.port for free in own_ports(len(ports))), strict=True))
     runtime.write_text(_LOOPBACK_PORT.sub(lambda found: str(chosen[found[0]]), text), "utf-8")
     # The metadata names the old ports until the brokers have registered again, and another test may listen there.
     (data / MOVED).parent.mkdir(exist_ok=True)
     moved = {f"tcp://127.0.0.1:{old}": f"tcp://127.0.0.1:{new}" for old, new in chosen.items()}
     (data / MOVED).write_text(json.dumps(moved), "utf-8")
     return data
-
-
-def free_ports(count: int) -> list[int]:
-    """Ports of 127.0.0.1 that no one uses now, below those that the system gives to connections.
-
-    Start the cluster soon: they are not held.
-    """
-    found: list[int] = []
-    with ExitStack() as stack:
-        for port in random.sample(range(10_240, 32_768), 1_000):
-            listener = stack.enter_context(socket.socket())
-            with suppress(OSError):  # someone uses it
-                listener.bind(("127.0.0.1", port))
-                found.append(port)
-            if len(found) == count:
-                return found
-    raise OSError(f"expected {count} free ports, found {len(found)}")
 
 
 @contextmanager

@@ -101,20 +101,24 @@ def home(directory: Path) -> Iterator[Home]:
             os.kill(process.pid, signal.SIGKILL)
 
 
-def own_ports(count: int) -> list[Endpoint]:
+def own_ports(count: int, *, also_above: int = 0) -> list[Endpoint]:
     """Return free ports for a program that binds them later. Unlike those of `free_ports`, no cluster or other worker
-    of this run takes them meanwhile.
+    of this run takes them meanwhile. With `also_above=1000`, the same holds for the port that is so much higher.
     """
-    free = (port for port in _ports_of_worker() if not is_taken(Endpoint("0.0.0.0", port)))
+    assert also_above in (0, 1000)
+    ports = _ports_of_worker()
+    free = (port for port in ports if not any(is_taken(Endpoint("0.0.0.0", port + step)) for step in {0, also_above}))
     return [Endpoint("127.0.0.1", port) for port in islice(free, count)]
 
 
 @cache
 def _ports_of_worker() -> Iterator[int]:
-    """The ports are below those that clusters choose, and below Kafka's usual ones, which tests replace in texts."""
+    """The ports are below those that clusters choose, and below Kafka's usual ones, which tests replace in texts. Every
+    second thousand is left out, for `also_above`.
+    """
     worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
     workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    ports = range(2_048 + worker, 8_000, workers)
+    ports = [port for port in range(2_048 + worker, 7_000, workers) if port // 1000 % 2 == 0]
     return cycle(SystemRandom().sample(ports, len(ports)))  # another run on this machine has another order
 
 

@@ -2,9 +2,11 @@
 at the same time.
 """
 
+import os
 import random
 import shutil
 import socket
+import sys
 import textwrap
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
@@ -12,15 +14,18 @@ from pathlib import Path
 
 import pytest
 
+from barnabas import Cluster
+from barnabas.cluster.config import addresses
 from barnabas.cluster.config.addresses import PORTS, Endpoint, free_ports, is_taken
+from barnabas.cluster.config.held_ports import HeldPorts
 from barnabas.cluster.config.loading import ClusterConfig, local, parse
 from barnabas.cluster.directory.formatting import format_cluster
-from barnabas.cluster.directory.layout import PortsTaken
-from barnabas.cluster.directory.process_registry import living
+from barnabas.cluster.directory.layout import PortsTaken, read_formatted
+from barnabas.cluster.directory.process_registry import kill, living
 from barnabas.cluster.launch.startup import start
 from barnabas.cluster.launch.supervisor import choosing_ports
 from barnabas.cluster.node.threads import EmbeddedCluster
-from support.real_clusters import Home, home
+from support.real_clusters import Home, home, own_ports
 
 
 @pytest.fixture
@@ -36,6 +41,16 @@ def listener(endpoint: Endpoint) -> socket.socket:
 
 def ports(config: ClusterConfig) -> set[int]:
     return {endpoint.port for node in config.nodes for endpoint in node.endpoints}
+
+
+def only_own_ports(monkeypatch) -> None:
+    """Let clusters choose ports that no other test takes while they are stopped."""
+    monkeypatch.setattr(addresses._random, "randint", lambda first, last: own_ports(1)[0].port)
+
+
+def can_be_chosen(endpoint: Endpoint) -> bool:
+    with closing(HeldPorts()) as other:
+        return other.take_again([endpoint])
 
 
 def test_free_ports_do_not_depend_on_the_seed_of_the_program() -> None:
@@ -70,7 +85,7 @@ def test_a_port_that_another_program_takes_before_the_node_has_it_is_replaced(tm
     seen: list[ClusterConfig] = []
 
     def attempt() -> None:
-        formatted = format_cluster(config)
+        formatted = format_cluster(config, held)
         seen.append(formatted.config)
         cluster = EmbeddedCluster(formatted)
         try:
@@ -80,7 +95,7 @@ def test_a_port_that_another_program_takes_before_the_node_has_it_is_replaced(tm
         finally:
             cluster.kill_all()
 
-    with ExitStack() as other:
+    with ExitStack() as other, closing(HeldPorts()) as held:
         choosing_ports(attempt)
     assert len(seen) == 2
     assert not ports(seen[0]) & ports(seen[1])
@@ -114,7 +129,7 @@ def test_up_announces_one_start_although_it_replaces_a_port(place: Home) -> None
 
 
 def test_a_port_that_the_file_asks_for_is_not_replaced(tmp_path: Path) -> None:
-    [asked] = free_ports([Endpoint("127.0.0.1", 0)])
+    [asked] = own_ports(1)
     config = parse(f'[[node]]\nid = 1\naddress = "{asked}"\n').with_data(str(tmp_path))
     first = format_cluster(config)
     with closing(listener(asked)):
@@ -127,7 +142,8 @@ def test_a_port_that_the_file_asks_for_is_not_replaced(tmp_path: Path) -> None:
     assert not is_taken(asked)
 
 
-def test_free_ports_are_kept_until_another_program_has_one_of_them(tmp_path: Path) -> None:
+def test_free_ports_are_kept_until_another_program_has_one_of_them(tmp_path: Path, monkeypatch) -> None:
+    only_own_ports(monkeypatch)
     first = format_cluster(local(3, data=str(tmp_path)))
     assert format_cluster(first.asked) == first
     with closing(listener(first.config.node(2).endpoint)):
@@ -148,5 +164,58 @@ def test_a_copy_of_a_running_cluster_starts_beside_it(place: Home) -> None:
         down = place.barnabas("down", "--data", "copy")
         assert (down.code, down.out) == (0, f"stopped 1 node in {place.directory}/copy\n")
         assert original.alive()
+    finally:
+        place.barnabas("down", "--data", "data")
+
+
+@pytest.mark.parametrize("isolation", ["process", "thread"])
+def test_a_cluster_holds_the_ports_of_a_dead_node_until_it_ends(isolation, monkeypatch) -> None:
+    only_own_ports(monkeypatch)
+    with Cluster(brokers=1, isolation=isolation, metrics=True) as cluster:
+        endpoints = cluster.formatted.config.node(1).endpoints
+        cluster.kill(1)
+        for endpoint in endpoints:
+            assert not can_be_chosen(endpoint)
+            with pytest.raises(ConnectionRefusedError):  # by which other nodes notice a death
+                socket.create_connection(endpoint)
+        cluster.restart(1)
+        cluster.create_topic("orders")
+    assert all(map(can_be_chosen, endpoints))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="BSD lets no node bind beside a socket that holds its port")
+def test_another_program_cannot_bind_a_port_that_is_held() -> None:
+    with closing(HeldPorts()) as held, socket.socket() as other:
+        [endpoint] = free_ports([Endpoint("127.0.0.1", 0)], held)
+        with pytest.raises(OSError, match="in use"):
+            other.bind(endpoint)
+
+
+def test_a_cluster_does_not_return_to_ports_that_a_copy_without_a_living_node_holds(tmp_path: Path) -> None:
+    config = parse('[cluster]\nlinks = "proxied"\n[[node]]\nid = 1\n[[node]]\nid = 2\n').with_data(str(tmp_path))
+    with closing(HeldPorts()) as held:
+        first = format_cluster(config, held)
+        second = format_cluster(config)
+    assert not ports(first.config) & ports(second.config)
+    assert not {way.address for way in first.links.ways} & {way.address for way in second.links.ways}
+
+
+def test_a_forked_child_does_not_keep_the_ports() -> None:
+    [endpoint] = own_ports(1)
+    with closing(HeldPorts()) as held:
+        held.take(*endpoint)
+        if (child := os.fork()) == 0:
+            os._exit(len(held._claims) + len(held._bound))
+        assert os.waitpid(child, 0)[1] == 0
+        assert not can_be_chosen(endpoint)
+
+
+def test_detached_nodes_hold_the_ports_of_a_dead_one(place: Home) -> None:
+    assert place.barnabas("up", "--detach", "--brokers", "2", "--data", "data").code == 0
+    try:
+        first, _ = living(place.directory / "data")
+        kill([first])
+        config = read_formatted(place.directory / "data").config
+        assert not any(map(can_be_chosen, config.node(first.node).endpoints))
     finally:
         place.barnabas("down", "--data", "data")

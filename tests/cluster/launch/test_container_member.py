@@ -13,7 +13,6 @@ from barnabas import Admin, Producer
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.quorum.voters import Voter
 from barnabas.cli.main import main
-from barnabas.cluster.config.addresses import Endpoint, free_ports, is_taken
 from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.cluster.config.toml_files import ConfigError
 from barnabas.cluster.directory.formatting import make_identity
@@ -27,7 +26,7 @@ from barnabas.cluster.launch.quorum_recovery import replace_metadata
 from barnabas.cluster.launch.registry_environment import read_registry
 from barnabas.storage.disk.real import RealDisk
 from barnabas.storage.identity import DirectoryIdentity
-from support.real_clusters import eventually, home
+from support.real_clusters import eventually, home, own_ports
 
 STATEFUL_SET = (CONFIGS / "examples" / "statefulset.yaml").read_text()
 USUAL = "KAFKA_NODE_ID=2 KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093 KAFKA_LISTENERS=PLAINTEXT://:9092"
@@ -39,11 +38,7 @@ def variables(text=""):
 
 def loopback_ports(count):
     """Return free ports, above each of which the broadcast port is free too."""
-    while True:
-        ports = [each.port for each in free_ports([Endpoint("127.0.0.1", 0)] * count)]
-        above = {port + PORT_SHIFT for port in ports}
-        if above.isdisjoint(ports) and not any(is_taken(Endpoint("127.0.0.1", port)) for port in above):
-            return ports
+    return [each.port for each in own_ports(count, also_above=PORT_SHIFT)]
 
 
 def test_the_voters_become_the_nodes_and_another_id_is_only_a_broker():
