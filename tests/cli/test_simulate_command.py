@@ -71,12 +71,13 @@ def test_what_means_nothing_is_refused(words: list[str], sentence: str, capsys: 
     assert sentence in capsys.readouterr().err
 
 
-def test_fresh_seeds_are_new_each_time_and_can_be_run_again(capsys, tmp_path):
+def test_fresh_seeds_are_new_each_time_and_can_be_run_again(capsys, tmp_path, monkeypatch):
     def printed(*words):
         assert main(["simulate", *words, "--seconds", "1", "--jobs", "1"]) in (0, 1)
         return capsys.readouterr().out.splitlines()
 
     assert set(command.fresh_seeds(1000)).isdisjoint(command.fresh_seeds(1000))
+    monkeypatch.setattr("secrets.randbelow", lambda limit: 4711)
     first, result, *_ = printed("--fresh", "1", "--save", str(tmp_path))
     seeds = first.rpartition("--seeds ")[2].rstrip(")")
     again = printed("--seeds", seeds, "--save", str(tmp_path))

@@ -32,7 +32,7 @@ def test_a_bug_that_is_put_back_is_found_by_seeds() -> None:
     assert found.found, f"{bug.name} went unnoticed in {found.runs} seeds"
 
 
-@pytest.mark.long
+@pytest.mark.search
 def test_long_turns_and_restarts_without_writes_show_a_follower_that_is_stuck() -> None:
     """About one seed in 30 finds the bug in this way."""
     with injected("early-fetch-is-lost"):

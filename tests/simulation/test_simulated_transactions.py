@@ -79,7 +79,7 @@ def test_a_commit_whose_repetition_is_fenced_is_not_reported_as_aborted() -> Non
     assert (transaction.fate, transaction.told) == (True, None)
 
 
-@pytest.mark.long
+@pytest.mark.search
 @pytest.mark.parametrize("name", ["markers-before-decision", "stable-before-marker-commits"])
 def test_seeds_find_a_bug_of_transactions(name: str) -> None:
     bug = named(name)

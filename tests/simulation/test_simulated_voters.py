@@ -37,7 +37,7 @@ def test_a_share_of_the_seeds_changes_voters() -> None:
 
 
 @pytest.mark.parametrize(("name", "first"), FIRST_SEEDS.items())
-@pytest.mark.long
+@pytest.mark.search
 def test_seeds_find_the_bug(name: str, first: int) -> None:
     bug = named(name)
     assert bug is not None

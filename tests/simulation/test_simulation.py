@@ -1,15 +1,13 @@
 """Simulated clusters with faults: real actors and clients, and a check of every promise after every event.
 
-A few seeds are the same in every test run. Tests marked `long` have more of them, and a few new ones. The message of a
-failed seed says how to repeat it. `BARNABAS_SEEDS=100:200` runs other seeds, `BARNABAS_SECONDS=60` runs each for
-longer, and `BARNABAS_FRESH=20` runs more new ones.
+The seeds are the same in every test run; `.ci/search` draws new ones. `BARNABAS_SEEDS=100:200` runs other seeds, and
+`BARNABAS_SECONDS=60` runs each for longer.
 """
 
 from __future__ import annotations
 
 import os
 import re
-import secrets
 import time
 
 import pytest
@@ -39,11 +37,6 @@ OTHER_CLUSTERS = 4
 LITTLE = Shape(partitions=1, producers=1, unsafe_producers=0, consumers=1)
 
 
-FRESH = int(os.environ.get("BARNABAS_FRESH", "3"))
-UNSEEN = 1_000_000
-"""New seeds are above this number. Developers may already have run those below it."""
-
-
 @pytest.mark.parametrize("seed", seeds(3, 6))
 def test_a_cluster_keeps_its_promises_in_a_hostile_world(seed: int) -> None:
     seconds = float(os.environ.get("BARNABAS_SECONDS", "15"))
@@ -55,19 +48,6 @@ def test_a_cluster_keeps_its_promises_in_a_hostile_world(seed: int) -> None:
     assert report.violations == []
     assert sum(report.faults.values()) * FAULT_EVERY_S >= seconds - FAULT_EVERY_S
     assert report.acknowledged >= LEAST_WORK
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("place", range(FRESH))
-def test_a_cluster_keeps_its_promises_in_a_world_that_nobody_has_seen(place: int) -> None:
-    """The test chooses the number when it runs, because all workers of a parallel run must collect the same tests."""
-    seed, seconds = UNSEEN + secrets.randbelow(UNSEEN * 1000), 15.0
-    again = f"barnabas simulate --seed {seed} --seconds {seconds:g}"
-    print(f"fresh: {again}", flush=True)
-    report = simulate(seed, seconds, Options(clusters=True, beyond=True))
-    print(report.swarm.describe())
-    print("\n".join(report.log))
-    assert report.violations == [], f"{report.violations[0]}\nagain: {again}"
 
 
 @pytest.mark.long
