@@ -10,6 +10,8 @@ worst of the recent seconds.
 
 from __future__ import annotations
 
+from .stalls import NOTED_MS, Stalls
+
 PUNCTUAL_MS = 20  # timers of an idle machine are no later than this
 STALL_MS = 250  # a timer that is so late shows a stall; the node then gets as long to read the messages that waited
 WINDOW_S = 30  # how long a late timer is remembered
@@ -22,6 +24,7 @@ class Lateness:
 
     def __init__(self) -> None:
         self.slack_ms = 0
+        self.stalls = Stalls()
         self._worst: dict[int, int] = {}  # by second, oldest first: the lateness of its latest timer
         self._stalled_at: int | None = None  # the end of the last stall; None if there was none
 
@@ -30,6 +33,8 @@ class Lateness:
         late, second = now - due, now // 1000
         if late >= STALL_MS:
             self._stalled_at = now
+        if late >= NOTED_MS:
+            self.stalls.timer_was_late(due, now)
         if self._worst.get(second, PUNCTUAL_MS) < late <= MAX_SLACK_MS:  # beyond this it was a pause, and not load
             self._worst[second] = late
         elif not self._worst or second - next(iter(self._worst)) < WINDOW_S:

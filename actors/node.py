@@ -299,11 +299,16 @@ class Node:
             self.actors[name].on_timer(timer, context)
             self._drain()
 
+    def flush_began(self, now: Millis) -> None:
+        """The disk has begun a flush, whose end `synced` reports. This has no effects."""
+        self.lateness.stalls.flushing_since = now
+
     def synced(self, generation: Generation, now: Millis, wall: Millis) -> None:
         """Everything written up to `generation` is durable: release the messages that waited for it, then tell the
         actors.
         """
         self.now, self.wall = now, wall
+        self.lateness.stalls.flush_ended(now)
         keep: deque[tuple[Generation, Outgoing]] = deque()
         for after, outgoing in self._awaiting_flush:
             if after <= generation:

@@ -27,7 +27,7 @@ def register(commands: Commands) -> None:
             barnabas health --node 2 --wait 60       until node 2 is ready; it needs `metrics`
         """,
         notes="The exit code is 0 only if the controllers have a majority, and every partition has a leader that\n"
-        "serves, and enough replicas in sync that have room on their disks.",
+        "serves, and enough replicas in sync whose disks have room and flush. Each broker flushes once for this.",
     )
     add_cluster(health)
     health.add_argument("--node", type=whole, metavar="N", help="ask only whether this node is ready")
@@ -92,8 +92,8 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
     with admin_of(arguments) as admin:
         cluster = admin.describe_cluster(timeout=arguments.timeout)
         _check_metadata(cluster)
-        full = _ask_brokers(admin, cluster, arguments.timeout)
-    _check_disks(cluster, full)
+        unusable = _ask_brokers(admin, cluster, arguments.timeout)
+    _check_disks(cluster, unusable)
     partitions = [partition for topic in cluster.topics for partition in topic.partitions]
     behind = sum(len(each.isr) < len(each.replicas) - len(each.adding) for each in partitions)
     serving = sum(not broker.fenced for broker in cluster.brokers)
@@ -101,7 +101,7 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
         f"{serving} of {counted(len(cluster.brokers), 'broker')} serving, {counted(len(partitions), 'partition')}"
     )
     sentence += f" writable, {behind} under-replicated" if behind else " writable"
-    return "; ".join([sentence, *map(_disk_is_full, full)])
+    return "; ".join([sentence, *(_troubles(cluster) | unusable).values()])
 
 
 def _check_metadata(cluster: "Described") -> None:
@@ -126,7 +126,8 @@ def _check_metadata(cluster: "Described") -> None:
         (unknown, "replicas are missing, and only a user with DESCRIBE_CONFIGS sees whether enough are left"),
     ):
         if names:
-            raise Unhealthy(f"{lack} for {names[0]}" + (f" and {len(names) - 1} more" if names[1:] else ""))
+            sentence = f"{lack} for {names[0]}" + (f" and {len(names) - 1} more" if names[1:] else "")
+            raise Unhealthy("; ".join([sentence, *_troubles(cluster).values()]))
 
 
 def _least_in_sync(topic: "TopicDescription", partition: "PartitionDescription") -> int:
@@ -135,25 +136,27 @@ def _least_in_sync(topic: "TopicDescription", partition: "PartitionDescription")
     return min(int(topic.configs.get("min.insync.replicas", replication)), replication)
 
 
-def _check_disks(cluster: "Described", full: list[int]) -> None:
-    """A leader with a full disk refuses writes. A follower with one leaves the in-sync replicas at the next write."""
-    if len(full) == sum(not broker.fenced for broker in cluster.brokers):
-        raise Unhealthy(_disk_is_full(full[0]))
+def _troubles(cluster: "Described") -> dict[int, str]:
+    from ..cluster.directory.event_file import iso
+
+    return {trouble.node: f"{trouble.sentence()} since {iso(trouble.since)}" for trouble in cluster.troubles}
+
+
+def _check_disks(cluster: "Described", unusable: dict[int, str]) -> None:
+    """A leader with a full or hung disk takes no writes. A follower with one leaves the in-sync replicas."""
+    if len(unusable) == sum(not broker.fenced for broker in cluster.brokers):
+        raise Unhealthy("; ".join(unusable.values()))
     for topic in cluster.topics:
         for partition in topic.partitions:
-            if partition.leader in full:
-                raise Unhealthy(_disk_is_full(partition.leader))
-            leaving = [broker for broker in full if broker in partition.isr]
+            if partition.leader in unusable:
+                raise Unhealthy(unusable[partition.leader])
+            leaving = [broker for broker in unusable if broker in partition.isr]
             if len(partition.isr) - len(leaving) < _least_in_sync(topic, partition):
-                raise Unhealthy(_disk_is_full(leaving[0]))
+                raise Unhealthy(unusable[leaving[0]])
 
 
-def _disk_is_full(broker: int) -> str:
-    return f"the disk of broker {broker} is full"
-
-
-def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> list[int]:
-    """Return the brokers whose disks are full.
+def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> dict[int, str]:
+    """Return the brokers whose disks are full or do not flush, each with a sentence.
 
     Without a majority the metadata shows the past, and brokers notice that only after some seconds. So each broker
     that counts as serving must answer, and each leader must prove its lease.
@@ -161,15 +164,28 @@ def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> list[i
     from ..client.errors import NotAuthorized, OperationTimeout
 
     led = {each.leader: (topic.name, each.index) for topic in cluster.topics for each in topic.partitions}
-    full = []
+    unusable = {}
     for broker in (each.broker for each in cluster.brokers if not each.fenced):
         try:
             if admin.usable_bytes(broker, timeout=timeout) == 0:
-                full.append(broker)
-            if broker in led:
+                unusable[broker] = f"the disk of broker {broker} is full"
+            elif not _flushes(admin, broker, timeout):
+                unusable[broker] = _troubles(cluster).get(
+                    broker, f"broker {broker} does not flush within {timeout:g} s"
+                )
+            elif broker in led:
                 admin.list_offsets([led[broker]], timeout=timeout)
         except OperationTimeout:
             raise Unhealthy(f"broker {broker} does not answer, or has lost contact with the controllers") from None
         except NotAuthorized as error:
             raise WrongUsage(f"`health` needs DESCRIBE on the cluster: {error}") from None
-    return full
+    return unusable
+
+
+def _flushes(admin: "Admin", broker: int, timeout: float) -> bool:
+    from ..client.errors import OperationTimeout
+
+    try:
+        return admin.probe_disk(broker, timeout=timeout)
+    except OperationTimeout:
+        return False

@@ -212,6 +212,10 @@ class Admin(AdminGroups, AdminTransactions, AdminSecurity, QuorumCore):
         """
         return self._usable_bytes(broker, timeout).wait()
 
+    def probe_disk(self, broker: int, timeout: float = 30.0) -> bool:
+        """Let one broker flush its disk. Return True when it has, and False at once if its last flush hangs."""
+        return self._probe_disk(broker, timeout).wait()
+
     def close(self) -> None:
         """Cancel the calls that still wait, and end the client. A second call does nothing."""
         self._close_and_wait()

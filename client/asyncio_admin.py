@@ -218,6 +218,10 @@ class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity, Q
         """
         return await self._bridge.answer(self._usable_bytes(broker, timeout))
 
+    async def probe_disk(self, broker: int, timeout: float = 30.0) -> bool:
+        """Let one broker flush its disk. Return True when it has, and False at once if its last flush hangs."""
+        return await self._bridge.answer(self._probe_disk(broker, timeout))
+
     async def close(self) -> None:
         """Cancel the calls that still wait, and end the client. A second call does nothing."""
         await self._close_and_await()

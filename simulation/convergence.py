@@ -8,6 +8,7 @@
     L5          Every client request has an outcome. `run` checks this.
     L8          The conditions of the workloads are true.
     L10         The cluster also works without the servers that it does not need.
+    L11         It also works while a fault lasts (`lasting_faults`).
 
 To test L10, some runs stop a few servers permanently after the cluster has recovered. A majority of the controllers
 remains, and for each partition at least min.insync.replicas replicas. Then the conditions above must become true
@@ -69,7 +70,7 @@ def leavers(run: Simulation, random: Random) -> list[str]:
     names = random.sample(run.machines.names, len(run.machines.names))
     dead: list[str] = []
     for name in names[: random.randint(1, len(names))]:
-        if _enough(run, {*dead, name}):
+        if can_do_without(run, {*dead, name}):
             dead.append(name)
     return sorted(dead)
 
@@ -83,7 +84,8 @@ def quiet_restarts(names: Sequence[str], random: Random) -> dict[str, Micros]:
     return {name: random.randint(1, longest_us) for name in sorted(chosen)}
 
 
-def _enough(run: Simulation, dead: Collection[str]) -> bool:
+def can_do_without(run: Simulation, dead: Collection[str]) -> bool:
+    """Return whether the other servers have a majority of the voters, and enough replicas of each partition."""
     voters = list(run.machines.controllers.values())
     gone = {*dead, *run.oracle.lossy_voters}
     if sum(name not in gone for name in voters) * 2 <= len(voters):

@@ -109,13 +109,13 @@ class Nemesis(NullObserver):
         """Stop these servers permanently, after everything was repaired."""
         self._dead = frozenset(names)
         for name in names:
-            self._note("leave", name)
+            self.note("leave", name)
             self.world.crash(name)
 
     def restart(self, downs_us: Mapping[str, Micros]) -> None:
         """Kill these servers after everything was repaired, and start each again after its time."""
         for name, down_us in downs_us.items():
-            self._note("restart", f"{name}: no client writes")
+            self.note("restart", f"{name}: no client writes")
             self.kill(name, down_us)
 
     def heal(self) -> None:
@@ -123,7 +123,7 @@ class Nemesis(NullObserver):
         normal speed.
         """
         self.healed = True
-        self._note("heal", "everything")
+        self.note("heal", "everything")
         self.network.heal()
         for source in [*self.servers, *self.clients]:
             for target in [*self.servers, *self.clients]:
@@ -137,6 +137,7 @@ class Nemesis(NullObserver):
                 host.disk.heal_refusals()
             self.world.resume(name)
             host.slowness = 1
+            host.hung_until = 0
             host.cpu_us = 0
             self.world.hurry(host)
             self._new_disk(host)
@@ -205,10 +206,10 @@ class Nemesis(NullObserver):
         for name in self.servers:
             host = self.world.hosts[name]
             if self._is_crippled(host) and (self.healed or self._supervisor[name].random() < SEEN_BY_SOMEBODY):
-                self._note("restart", f"{name}: replicas are offline")
+                self.note("restart", f"{name}: replicas are offline")
                 self.world.crash(name)
             if host.node is None and name not in self._down and name not in self._dead:
-                self._note("died", f"{name}: {host.stopped}")
+                self.note("died", f"{name}: {host.stopped}")
                 down_us = 0 if self.healed else int(self._supervisor[name].expovariate(1 / self.swarm.down_us))
                 self._restart_later(name, down_us)
         self.world.at(WATCH_US, self._watch)
@@ -234,7 +235,7 @@ class Nemesis(NullObserver):
         host = self.world.hosts[name]
         if host.node is None and name not in self._dead:
             self._new_disk(host)
-            self._note("start", name)
+            self.note("start", name)
             self.world.start(name)
 
     def _new_disk(self, host: Host) -> None:
@@ -244,7 +245,8 @@ class Nemesis(NullObserver):
             host.disk.fail_next_fsync = False
             host.disk.dies_in = None
 
-    def _note(self, kind: str, what: str) -> None:
+    def note(self, kind: str, what: str) -> None:
+        """Write a line into the log of faults."""
         self.log.append(Note(self.world.now, kind, what))
 
     # --- Random choices for moves ---
@@ -311,7 +313,7 @@ class Nemesis(NullObserver):
 
         def start() -> None:
             if self.world.hosts[name].node is None:
-                self._note("start", name)
+                self.note("start", name)
                 self.world.start(name)
 
         self.world.at(delay, start)

@@ -3,7 +3,7 @@
     safety      the workloads run, the nemesis injects faults, and the oracle checks the invariants after every event
     healing     all faults are repaired; the clients must work again, and each request must have an outcome
     liveness    a controller is active, all brokers are registered, all partitions have a leader, and all replicas are
-                in sync
+                in sync; in some runs, writes also go on while one more fault lasts
     judgement   the final checks compare the history of the clients, the logs and the acknowledged writes
 
 Faults and commands of the safety phase are recorded in a `Schedule`. `replay` runs a schedule again. `registry` lists
@@ -30,7 +30,7 @@ from . import beyond_budget as beyond
 from .analysis import analyse
 from .beyond_budget import BeyondChecker
 from .cluster_budget import LEAST_WORK, ClusterBudget
-from .convergence import GL2_S, L1_S, L2_S, L3_S, Convergence, leavers, quiet_restarts, somebody_leaves
+from .convergence import GL2_S, L1_S, L2_S, L3_S, Convergence, can_do_without, leavers, quiet_restarts, somebody_leaves
 from .fault import Fault
 from .history import Op
 from .invariants.check_quorum import CheckQuorumChecker
@@ -41,6 +41,7 @@ from .invariants.metadata import MetadataChecker
 from .invariants.quorum import QuorumChecker
 from .invariants.replica_logs import ReplicaLogsChecker
 from .kafka_clients.selection import Selection
+from .lasting_faults import L11_S, MOVING, LastingFault
 from .machines import Machines
 from .nemesis import Nemesis
 from .network import HostileNetwork
@@ -234,6 +235,8 @@ class Simulation:
             workload.heal()
         well = Convergence(self)
         wrong = self._works(well)
+        if self.options.faults and not wrong and MOVING.isdisjoint(self.workloads):
+            wrong += self._works_while_a_fault_lasts(well)
         random = self.world.random("core")
         if self.options.faults and not wrong and somebody_leaves(self, random):
             committed = {partition: self.copies.history(partition).true_hw for partition in self.metadata.partitions}
@@ -281,6 +284,25 @@ class Simulation:
         if not self._until(lambda: self.workload.acknowledged >= goal):
             wrong.append(self._late(f"L5, L10: writes are not acknowledged: {well.state()}"))
         return wrong
+
+    def _works_while_a_fault_lasts(self, well: Convergence) -> list[str]:
+        """In some runs, check that writes go on beside a broker that runs but cannot work. Return the failures."""
+        brokers, random = self.machines.brokers, self.world.random("lasting fault")
+        fault = LastingFault.draw(brokers, random)
+        if fault is None:
+            return []
+        if not self._until(lambda: well.caught_up({}), seldom=True):
+            return [self._late(f"L6: not converged: {well.state()}")]
+        if not can_do_without(self, {fault.broker}) or not all(each.ready for each in self.workloads.values()):
+            return []
+        self.oracle.premises["L11"] += 1
+        fault.strike(self.nemesis, brokers)
+        works = self._until(lambda: fault.is_overcome(self.metadata), L11_S, seldom=True)
+        goal = self.workload.acknowledged + LEAST_WORK
+        if not works or not self._until(lambda: self.workload.acknowledged >= goal):
+            return [f"L11: no writes while {fault.sentence()} ({self.moment()}): {well.state()}"]
+        self.nemesis.heal()
+        return self._works(well)
 
     def _recovers_without_writes(self, well: Convergence) -> list[str]:
         """In some runs, restart servers and check that all replicas get in sync again. Return the failures."""

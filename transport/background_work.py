@@ -43,10 +43,12 @@ class BackgroundWork:
         self._flusher: Thread | None = None  # starts with the first flush
         self._workers = ThreadPoolExecutor(JOB_THREADS, thread_name_prefix="job")
 
-    def flush(self) -> None:
-        """Start a flush if there are unflushed writes and no other flush is running. `synced` is called at its end."""
+    def flush(self) -> bool:
+        """Start a flush if there are unflushed writes and no other flush is running, and return whether one began.
+        `synced` is called at its end.
+        """
         if self.flushing or not self._disk.dirty():
-            return
+            return False
         self.flushing = True
         if self._flush_took is not None:
             self._flush_began = monotonic()
@@ -54,6 +56,7 @@ class BackgroundWork:
             self._flusher = Thread(target=self._run_flushes, name="flush", daemon=True)
             self._flusher.start()
         self._flushes.put(self._disk.start_flush())
+        return True
 
     def submit(self, job_id: JobId, job: Job) -> None:
         """Run a job in a thread. `job_done` is called at its end."""

@@ -304,6 +304,11 @@ class NodeLoop:
         return self._node
 
     @property
+    def last_input_at(self) -> Millis | None:
+        """When the node got its last input; None before its start and after its end. Any thread may read this."""
+        return None if self._node is None or self.ended is not None else self._node.now
+
+    @property
     def counters(self) -> Counters:
         """The counters of sent, received and dropped messages."""
         return self._open_sockets.counters
@@ -434,8 +439,8 @@ class NodeLoop:
             sockets.settle()
         if sockets.readable or self._posted or (listener is not None and listener.pending):
             self.ready()
-        if self._background is not None:
-            self._background.flush()
+        if self._background is not None and self._background.flush():
+            node.flush_began(Millis(monotonic_ns() // 1_000_000))
         deadline = node.deadline
         if deadline is not None and not self._timer_at <= deadline < self._timer_at + EARLY_MS:
             self._set_alarm(deadline)

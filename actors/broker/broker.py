@@ -24,15 +24,16 @@ from ISR and ELR, the broker sets the log aside and copies it again from the lea
 
 from __future__ import annotations
 
+from contextlib import suppress
 from itertools import islice
 
 import msgspec
 
-from ...storage.disk.interface import Generation, StorageError
+from ...storage.disk.interface import DiskFull, Generation, OutOfDescriptors, StorageError
 from ...storage.identity import read_clean_shutdown, remove_clean_shutdown
 from ..errors import ErrorCode
 from ..events.controller import ControllersChanged
-from ..kernel import Actor, Address, Context, JobDone, Message, PeriodicTimer, Timer
+from ..kernel import Actor, Address, Context, JobDone, Message, Millis, PeriodicTimer, Timer
 from ..messages.admin import AdminQuery
 from ..messages.brokers import HeartbeatReply, PartitionsAltered, ProducerIdsReserved, Registered
 from ..messages.consume import Consume, FindOffsets
@@ -164,6 +165,7 @@ class Broker(Actor):
             config.heartbeat_ms,
             config.lease_ms,
             config.listeners,
+            self._silent_leaders,
         )
         self.metadata = MetadataFollower(config.cluster_id, self.controllers)
         self.metadata.image.static_configs = config.static_configs
@@ -215,7 +217,9 @@ class Broker(Actor):
             self.roles.failed,
         )
         self.majority_watch = MajorityWatch(config.id, config.lease_ms)
-        self.queries = BrokerQueries(config.id, config.cluster_id, self.controllers, self.metadata, self.replicas)
+        self.queries = BrokerQueries(
+            config.id, config.cluster_id, self.lifecycle, self.metadata, self.replicas, self._probe_disk
+        )
         self.producer_ids = ProducerIdPool(config.id, self.controllers)
         self.reads = Reads(served, self.roles.failed)
         self.writes = Writes(served, self._appended, self._advance, self.roles.failed)
@@ -317,6 +321,7 @@ class Broker(Actor):
             case HeartbeatReply():
                 self.majority_watch.heard(ctx)
                 self.lifecycle.on_reply(message, ctx, self.metadata.epoch)
+                self._heed_troubles(ctx)
                 self.coordinator_logs.leased(self.lifecycle.lease_until, ctx)
                 self.controlled_shutdown.maybe_finish(ctx)
             case MetadataUpdate():
@@ -353,8 +358,7 @@ class Broker(Actor):
                 self.writes.verifications.answered(message, ctx)
                 self.hanging_transactions.answered(message, ctx)
             case FetchLeadership() | Describe() | AdminQuery():
-                leased = self.lifecycle.holds_lease(ctx.now)
-                self.queries.answer(sender, message, self._serving, leased, self.majority_watch.lost_at, ctx)
+                self.queries.answer(sender, message, self._serving, self.majority_watch.lost_at, ctx)
             case Measure():
                 ctx.send(sender, self.metrics.answer(message, self.image, self.majority_watch.lost_at, ctx))
             case FindCoordinator():
@@ -502,6 +506,24 @@ class Broker(Actor):
             claims, nameless, self._same_boot, self.controlled_shutdown.previous_broker_epoch, ctx, life, after
         )
         ctx.set_timer(HousekeepingTimer(), HOUSEKEEPING_MS)
+
+    def _silent_leaders(self, now: Millis) -> dict[int, int]:
+        return self.fetchers.silent_leaders(now)
+
+    def _heed_troubles(self, ctx: Context) -> None:
+        """Act on what the active controller has said about nodes in trouble."""
+        self.follower_fetches.replaced = {trouble.node for trouble in self.lifecycle.troubles if trouble.replaced}
+        if self.lifecycle.probing and ctx.lateness.stalls.flushing_since is None:
+            self._probe_disk(ctx)
+
+    def _probe_disk(self, ctx: Context) -> Generation | None:
+        """Write the boot id again, which changes nothing after the registration, so that even an idle disk flushes.
+        Return the generation of the write; None if nothing was written.
+        """
+        if self.lifecycle.state == "running":
+            with suppress(DiskFull, OutOfDescriptors):
+                return ctx.disk.replace(BOOT_PATH, self.config.boot_id.encode())
+        return None
 
     # --- Metadata ---
 

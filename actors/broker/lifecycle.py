@@ -14,13 +14,14 @@ While the metadata does not change and answers come promptly, the broker leaves 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Literal
 
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Context, Millis, PeriodicTimer, Timer, idle_interval_ms
 from ..messages.brokers import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
+from ..messages.troubles import Pace, Trouble
 from ..metadata.controller_channel import ControllerChannel
 
 LOGS_PER_MS = 10
@@ -55,6 +56,7 @@ class BrokerLifecycle:
         heartbeat_ms: int,
         lease_ms: int,
         listeners: Mapping[str, str] | None = None,
+        silent_leaders: Callable[[Millis], dict[int, int]] = lambda now: {},
     ) -> None:
         self.listeners = dict(listeners or {})  # the advertised addresses for other protocols
         self.broker = broker
@@ -70,6 +72,9 @@ class BrokerLifecycle:
         self.may_stop = False
         self.fenced = True
         self.lease_until = Millis(-1)
+        self.troubles: list[Trouble] = []  # of all nodes, from the last answer of the active controller
+        self.probing = False  # the active controller compares the disks of the brokers
+        self._silent_leaders = silent_leaders
         self._register: Register | None = None
         # The flush generation at which the count of starts in the registration is durable.
         self._after: Generation | None = None
@@ -182,6 +187,7 @@ class BrokerLifecycle:
         self._heartbeats_sent_at[self._sequence] = ctx.now
         while len(self._heartbeats_sent_at) > 64:
             self._heartbeats_sent_at.popitem(last=False)
+        pace = Pace.of(ctx.lateness.stalls, ctx.now)
         beat = BrokerHeartbeat(
             self._sequence,
             self.broker,
@@ -190,6 +196,8 @@ class BrokerLifecycle:
             metadata_end,
             self.state == "stopping",
             self._answered_sequence,
+            pace if pace.longest_ms or self.probing else None,
+            self._silent_leaders(ctx.now),
         )
         self.controllers.tell_all(beat, ctx)
         ctx.set_timer(HeartbeatTimer(), self.heartbeat_ms)
@@ -213,6 +221,8 @@ class BrokerLifecycle:
         sent = self._heartbeats_sent_at.get(reply.sequence)
         if sent is None or reply.error is not ErrorCode.NONE or 0 <= reply.controller_epoch < newest_epoch:
             return
+        if reply.sequence > self._answered_sequence:
+            self.troubles, self.probing = reply.troubles, reply.probe
         self._answered_sequence = max(self._answered_sequence, reply.sequence)
         self.controllers.active = reply.leader
         self.fenced = reply.fenced

@@ -58,6 +58,7 @@ class Metrics:
             disk_free=ctx.disk.free(),
             replicas=[_measure(self._replicas[partition]) for partition in told],
             majority_lost_at=majority_lost_at,
+            troubles=self._lifecycle.troubles if majority_lost_at < 0 else [],
         )
 
     def _look(self) -> None:

@@ -5,10 +5,11 @@ A broker that is still starting answers with an error, because its metadata may 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from msgspec.structs import replace
 
+from ...storage.disk.interface import Generation
 from ..controller.admin_dispatch import answer_admin_query
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message
@@ -22,13 +23,14 @@ from ..messages.admin import (
 from ..messages.describe_cluster import Describe, Described
 from ..messages.envelope import Partition
 from ..messages.leadership import FetchLeadership, Leadership
-from ..metadata.controller_channel import ControllerChannel
 from ..metadata.follower import MetadataFollower
 from ..metadata.service import describe, leadership
 from ..replication.replica import Replica
+from .lifecycle import BrokerLifecycle
 from .writes import room_for_records
 
 Query = FetchLeadership | Describe | AdminQuery
+HANGS_MS = 3_000  # answers do not pile up behind a flush that has lasted so long
 
 
 class BrokerQueries:
@@ -38,32 +40,39 @@ class BrokerQueries:
         self,
         me: int,
         cluster_id: str,
-        controllers: ControllerChannel,
+        lifecycle: BrokerLifecycle,
         metadata: MetadataFollower,
         replicas: Mapping[Partition, Replica],
+        probe_disk: Callable[[Context], Generation | None],
     ) -> None:
         self._me = me
         self._cluster_id = cluster_id
-        self._controllers = controllers
+        self._lifecycle = lifecycle
+        self._probe_disk = probe_disk
         self._metadata = metadata
         self._replicas = replicas
 
-    def answer(
-        self, sender: Address, query: Query, serving: bool, leased: bool, majority_lost_at: int, ctx: Context
-    ) -> None:
+    def answer(self, sender: Address, query: Query, serving: bool, majority_lost_at: int, ctx: Context) -> None:
         """Answer a request, or return an error if the broker does not serve yet."""
         answer = self._known(query, ctx) if serving else _too_early(query)
         if majority_lost_at >= 0 and isinstance(answer, Described):
             answer = replace(answer, controller=-1, majority_lost_at=majority_lost_at)
-        if not leased and isinstance(answer, Leadership):
+        elif self._lifecycle.troubles and isinstance(answer, Described):
+            answer = replace(answer, troubles=self._lifecycle.troubles)
+        if isinstance(answer, Leadership) and not self._lifecycle.holds_lease(ctx.now):
             answer = replace(answer, stale=True)
-        ctx.send(sender, answer)
+        after = None
+        if isinstance(query, DescribeLogs) and query.probe and isinstance(answer, LogsDescribed):
+            began = ctx.lateness.stalls.flushing_since
+            answer = replace(answer, hangs=began is not None and ctx.now - began >= HANGS_MS)
+            after = None if answer.hangs else self._probe_disk(ctx)
+        ctx.send(sender, answer, after=after)
 
     def _known(self, query: Query, ctx: Context) -> Message:
         image = self._metadata.image
         match query:
             case FetchLeadership():
-                known = self._controllers
+                known = self._lifecycle.controllers
                 return leadership(image, query, self._cluster_id, known.endpoints, known.broadcasts)
             case Describe():
                 return describe(image, query, self._cluster_id)

@@ -19,6 +19,8 @@ caught.
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..events.controller import ControllerElected, ControllerResigned
@@ -60,6 +62,7 @@ from .settings import ControllerConfig as ControllerConfig
 from .settings import ControllerDescription as ControllerDescription
 from .snapshotting import Snapshots, SnapshotTimer
 from .topics import create_internal
+from .troubles import Troubles
 from .voter_changes import VoterChanges
 from .write_queue import ControllerResult, Quorum, WriteQueue, WriteRequest, refusal
 
@@ -105,6 +108,7 @@ class Controller(Actor):
         self.publisher: Publisher | None = None  # None unless active
         self.periodic_tasks: PeriodicTasks | None = None  # None unless active
         self.voter_changes: VoterChanges | None = None  # None unless active
+        self.troubles: Troubles | None = None  # None unless active
         self._snapshots = Snapshots(config.snapshot_records, config.cluster_id, raft)
         # By broker: its epoch and the id of its newest AlterPartition request; kept in all epochs.
         self._proposals: dict[int, tuple[int, int]] = {}
@@ -176,6 +180,7 @@ class Controller(Actor):
                 case PeriodicTaskTimer() if self.periodic_tasks is not None:
                     for write in self.periodic_tasks.next_due(ctx):
                         self.write_queue.submit(write, ctx)
+                    self._resign_if_stalled(ctx)
                 case BroadcastTimer() if self.publisher is not None:
                     self.publisher.heartbeat(ctx)
                     ctx.set_timer(BroadcastTimer(), idle_interval_ms(self.config.heartbeat_ms))
@@ -202,6 +207,10 @@ class Controller(Actor):
         """The process is stopping: hand the leadership of the quorum over."""
         self.raft.resign(ctx)
         self._advance(ctx)
+
+    def _resign_if_stalled(self, ctx: Context) -> None:
+        if self.troubles is not None and (reason := self.troubles.reason_to_resign(ctx)):
+            self.raft.resign(ctx, reason)
 
     def describe(self) -> ControllerDescription:
         config, raft = self.config, self.raft
@@ -271,6 +280,10 @@ class Controller(Actor):
         deaf = self.registrations.reachability.misses_replies(beat, ctx.now, ctx.lateness.slack_ms)
         fresh = self.sessions.on_heartbeat(beat, ctx.now, deaf=deaf)
         reply, write = self.registrations.heartbeat(beat, fresh and not deaf, ctx)
+        if self.troubles is not None and reply.error is ErrorCode.NONE:
+            if fresh:
+                self.troubles.on_heartbeat(beat, ctx.now)
+            reply = replace(reply, probe=self.troubles.probing(ctx.now), troubles=[*self.troubles.present.values()])
         ctx.send(sender, reply)
         self._consider_level(ctx)
         if write is not None:
@@ -387,7 +400,8 @@ class Controller(Actor):
         self.publisher.applied(raft.read(raft.epoch_start, CHUNK), [], ctx)
         self.publisher.heartbeat(ctx)
         ctx.set_timer(BroadcastTimer(), config.heartbeat_ms)
-        self.periodic_tasks = PeriodicTasks(self.image)
+        self.troubles = Troubles(config.id, self.image, raft, config.session_ms)
+        self.periodic_tasks = PeriodicTasks(self.image, self.troubles)
         self.periodic_tasks.next_due(ctx)
         cause = "it applied the first record of its epoch"
         ctx.emit(ControllerElected(controller=config.id, epoch=raft.epoch, offset=self.image.end, cause=cause))
@@ -401,7 +415,7 @@ class Controller(Actor):
         epoch, self.active_epoch = self.active_epoch, None
         assert self.voter_changes is not None
         self.voter_changes.fail_all(ctx)
-        self.registrations = self.publisher = self.periodic_tasks = self.voter_changes = None
+        self.registrations = self.publisher = self.periodic_tasks = self.voter_changes = self.troubles = None
         ctx.cancel_timer(BroadcastTimer())
         ctx.cancel_timer(PeriodicTaskTimer())
         ctx.cancel_timer(BrokerSessionTimer())

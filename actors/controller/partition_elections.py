@@ -264,6 +264,16 @@ def stop_changes(image: MetadataImage, broker: int) -> list[PartitionChanged]:
     return [change for change in changes if change is not None]
 
 
+def give_way(image: MetadataImage, before: PartitionState, broker: int, heirs: set[int]) -> PartitionChanged | None:
+    """A running broker cannot do its work: it leaves the ISR, and one of `heirs` replaces it as leader. Return None if
+    none of them may lead.
+    """
+    min_insync = image.min_insync(before)
+    eligible = _others(image, before, {*before.replicas} - heirs - ({before.leader} - {broker}))
+    change = settle(before, leave(before, broker, min_insync), eligible, min_insync)
+    return None if change is None or change.leader == -1 else change
+
+
 def isr_change(image: MetadataImage, before: PartitionState, isr: Sequence[int]) -> PartitionChanged | None:
     """Return the record for a checked proposal of the leader. Replicas that leave join the ELR if the ISR becomes too
     small. The change may complete a reassignment.

@@ -7,6 +7,7 @@ tests read these events; no actor does. docs/events.md is made from these classe
 from __future__ import annotations
 
 from ..kernel import Event
+from ..messages.troubles import Trouble
 
 
 class QuorumLeaderElected(Event, frozen=True):
@@ -97,6 +98,29 @@ class ControllerResigned(Event, frozen=True):
 
     def sentence(self) -> str:
         return f"controller {self.controller} is no longer the active controller (epoch {self.epoch})"
+
+
+class NodeInTrouble(Event, frozen=True):
+    """A node runs, but cannot do its work. It gives up its roles where other nodes can do better. `kind` is `disk` for
+    flushes that hang or are slow, `loop` for a process that stands still again and again, and `network` for a leader
+    that its followers cannot reach.
+    """
+
+    node: int
+    kind: str
+    since: int  # in ms since 1970
+
+    def sentence(self) -> str:
+        return Trouble(self.node, self.kind, self.since).sentence()
+
+
+class NodeRecovered(Event, frozen=True):
+    """A node that was in trouble can work again. It gets its leaderships back after 30 s."""
+
+    node: int
+
+    def sentence(self) -> str:
+        return f"node {self.node} can work again"
 
 
 class BrokerRegisteredEvent(Event, frozen=True):

@@ -457,12 +457,16 @@ class LogsDescribed(QueryAnswer, frozen=True):
     broker: int = -1
     logs: list[LogDescription] = []
     usable: int = -1  # free bytes for records on the broker's disk
+    hangs: bool = False  # the flush that the request has asked for would wait behind one that hangs
 
 
 class DescribeLogs(AdminQuery, frozen=True):
-    """Asks one broker for the state of its logs for these partitions (None: all)."""
+    """Asks one broker for the state of its logs for these partitions (None: all). With `probe`, the broker answers only
+    after a flush.
+    """
 
     sent_by = Sender.CLIENT
     answer_type = LogsDescribed
 
     partitions: list[Partition] | None = None
+    probe: bool = False

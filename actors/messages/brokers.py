@@ -3,6 +3,7 @@
 from ..errors import ErrorCode
 from ..kernel import Incarnation, Message, Sender
 from .envelope import Part, Partition
+from .troubles import Pace, Trouble
 
 
 class RecoveredReplica(Part, frozen=True):
@@ -66,6 +67,7 @@ class BrokerHeartbeat(Message, frozen=True):
     applied.
 
     `answered` is the newest heartbeat for which it has received an answer; 0: none yet, -1: not reported.
+    `silent_leaders` has the leaders that do not answer its fetches, each with the milliseconds for which it has waited.
     """
 
     sent_by = Sender.BROKER
@@ -77,6 +79,8 @@ class BrokerHeartbeat(Message, frozen=True):
     metadata_offset: int
     want_stop: bool
     answered: int = -1
+    pace: Pace | None = None  # None: it has not waited lately, and the controller has not asked
+    silent_leaders: dict[int, int] = {}
 
 
 class HeartbeatReply(Message, frozen=True):
@@ -92,6 +96,8 @@ class HeartbeatReply(Message, frozen=True):
     fenced: bool = True
     may_stop: bool = False
     controller_epoch: int = -1
+    probe: bool = False  # the broker should flush, and report its pace
+    troubles: list[Trouble] = []
 
 
 class IsrChange(Part, frozen=True):

@@ -3,6 +3,7 @@
 from ..errors import ErrorCode
 from ..kernel import Message, Sender
 from .envelope import Part, TopicId
+from .troubles import Trouble
 
 
 class Describe(Message, frozen=True):
@@ -71,3 +72,4 @@ class Described(Message, frozen=True):
     # Since when, in ms since 1970, the broker has reached no majority of the controllers; -1: it does. Without a
     # majority `controller` is -1, no leader serves, and everything else is the last known state.
     majority_lost_at: int = -1
+    troubles: list[Trouble] = []  # the nodes that run, but cannot do their work

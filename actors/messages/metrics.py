@@ -2,6 +2,7 @@
 
 from ..kernel import Incarnation, Message, Sender
 from .envelope import Part, Partition
+from .troubles import Trouble
 
 
 class Measure(Message, frozen=True):
@@ -65,3 +66,4 @@ class Measured(Message, frozen=True):
     disk_free: int  # free bytes, without the reserve for metadata
     replicas: list[ReplicaMeasure] = []
     majority_lost_at: int = -1  # as in `Described`
+    troubles: list[Trouble] = []  # as in `Described`

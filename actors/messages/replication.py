@@ -3,6 +3,7 @@
 from ..errors import ErrorCode
 from ..kernel import Message, Payload, Sender
 from .envelope import Part, Partition
+from .troubles import Pace
 
 
 class FetchPartition(Part, frozen=True):
@@ -30,6 +31,7 @@ class FetchingController(Part, frozen=True):
     cluster_id: str
     endpoint: str
     broadcast: str
+    pace: Pace | None = None  # None: it has not waited lately
 
 
 class Fetch(Message, frozen=True):

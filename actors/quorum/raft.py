@@ -46,6 +46,7 @@ from ..kernel import Address, Context, JobDone, Message, Millis, Timer, address,
 from ..messages.envelope import METADATA, PeerGone
 from ..messages.quorum import BeginEpoch, EndEpoch, Vote, Voted
 from ..messages.replication import Fetch, Fetched, FetchedPartition, FetchingController, Synced, SyncedPartition
+from ..messages.troubles import Pace
 from ..metadata.codec import encode_records
 from ..metadata.records import LeaderChanged
 from ..replication.follower_role import FollowerRole
@@ -605,7 +606,8 @@ class Raft:
         self._fetch_id += 1
         self._reported_durable_end = wanted.durable
         self._wait_ms = self.config.idle_fetch_wait_ms if idle else self.config.fetch_wait_ms
-        me = FetchingController(self.config.cluster_id, node_of(ctx.me), self.config.broadcasts.get(self.id, ""))
+        pace, broadcast = Pace.of(ctx.lateness.stalls, ctx.now), self.config.broadcasts.get(self.id, "")
+        me = FetchingController(self.config.cluster_id, node_of(ctx.me), broadcast, pace if pace.longest_ms else None)
         fetch = Fetch(self._fetch_id, self.id, -1, self.config.directory_id, 0, 0, self._wait_ms, [wanted], [], me)
         self._fetch_in_flight = fetch
         self._send(self.leader, fetch, ctx)

@@ -86,6 +86,7 @@ class Fetcher:
         self._session = 0
         self._sequence = 0
         self._in_flight: list[int] = []  # the ids of the unanswered requests
+        self._asked_at: Millis | None = None  # when it first asked since the last answer; None: it has not
         self._overdue = 0  # how many answers in a row were overdue
         self._urgent = False  # a new partition should not wait until the leader answers the outstanding request
         self._listed: dict[Partition, FetchPartition] = {}  # as last listed in this session
@@ -183,6 +184,8 @@ class Fetcher:
         forgotten = list(self._forgotten)
         self._forgotten = {}
         self._in_flight.append(request_id)
+        if self._asked_at is None:
+            self._asked_at = ctx.now
         self._empty_requests = 0 if wanted else self._empty_requests + 1
         wait_ms = self._idle_wait_ms if self._empty_requests >= IDLE_AFTER else self.wait_ms
         fetch = Fetch(
@@ -218,8 +221,13 @@ class Fetcher:
                 self._given_up.setdefault(partition, (self._since[partition], part))
             self.restart()
 
+    def silent_ms(self, now: Millis) -> int:
+        """Return for how long the leader has not answered, if an answer is overdue; otherwise 0."""
+        return now - self._asked_at if self._overdue and self._in_flight and self._asked_at is not None else 0
+
     def answered(self, answer: Fetched, ctx: Context) -> list[FetchedPartition]:
         """Return the partitions of an answer that still count. The result is empty if the request was refused."""
+        self._asked_at = None
         if answer.id not in self._in_flight:
             return self._large_and_late(answer)
         self._in_flight.remove(answer.id)

@@ -108,6 +108,10 @@ class Fetchers:
                     self._poll(fetcher, broker_epoch, ctx)
         return touched
 
+    def silent_leaders(self, now: Millis) -> dict[int, int]:
+        """Return the leaders whose answers are overdue, each with the milliseconds of its silence."""
+        return {leader: ms for leader, fetcher in sorted(self._by_leader.items()) if (ms := fetcher.silent_ms(now))}
+
     def _at(self, broker: int) -> Address:
         return address(self._metadata.image.brokers[broker].endpoint, "broker")
 

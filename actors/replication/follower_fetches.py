@@ -42,6 +42,7 @@ class FollowerFetches:
         self._advance_hw = advance
         self._on_failure = failed
         self._lag_ms = lag_ms
+        self.replaced: set[int] = set()  # slow brokers, which join only an ISR that is too small without them
         self.sessions = FetchSessions(self._answer, small_answer_bytes)
 
     def on_fetch(self, sender: Address, fetch: Fetch, ctx: Context) -> None:
@@ -113,6 +114,8 @@ class FollowerFetches:
         if state is None or follower not in state.replicas or follower in state.offline:
             # The follower's metadata is newer: it has become a replica or can use its files again, and this leader does
             # not know yet.
+            return
+        if follower in self.replaced and leading.enough:
             return
         change = leading.propose_join(follower, replica.hw, self.eligible, ctx.now, self._lag_ms)
         if change is not None:

@@ -40,6 +40,7 @@ VERBS = {
     "reset": "close a node's connections to the others; it may reconnect",
     "fill-disk": "simulate a nearly full disk at a node",
     "slow-disk": "make each flush of a node slower",
+    "hang-disk": "let a node's flushes never end",
     "fail-disk": "make a node's next flush fail, which ends the node",
     "clock": "make a node's wall clock wrong",
     "corrupt": "flip two bits in a log on a node's disk",
@@ -125,6 +126,8 @@ def _blow(parser: Parser, verb: str) -> None:
         parser.add_argument(
             "--delay-ms", type=positive, default=200, metavar="N", help="additional time per file (default: 200)"
         )
+    elif verb == "hang-disk":
+        parser.add_argument("--all-calls", action="store_true", help="also writes and reads, which block the node")
     elif verb == "clock":
         parser.add_argument("--offset", type=float, required=True, metavar="SECONDS", help="for example 3600 or -2.5")
     elif verb == "corrupt":
@@ -181,6 +184,7 @@ def _made(arguments: argparse.Namespace, nodes: list[int], seed: int) -> "NodeFa
         offset_ms=int(getattr(arguments, "offset", 0.0) * 1000),
         partition=name(place(partition)) if partition else "",
         seed=seed,
+        all_calls=getattr(arguments, "all_calls", False),
     )
 
 

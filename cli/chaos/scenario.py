@@ -105,12 +105,13 @@ class ScenarioFault(msgspec.Struct, frozen=True, forbid_unknown_fields=True, ren
     left_mb: Annotated[int, Meta(ge=0)] = 0  # fill-disk: the space that stays free
     offset_s: float = 0.0  # clock: how far the clock is shifted
     partition: str = ""
+    all_calls: bool = False  # hang-disk: also writes and reads
 
     def blow(self, node: int, other: int, seed: int) -> NodeFault:
         """Return the fault for this node."""
         return NodeFault(
             self.do, node, other, self.both, self.deaf, self.groups, self.delay_ms, self.jitter_ms, self.bytes_per_s,
-            self.left_mb * 1_000_000, int(self.offset_s * 1000), self.partition, seed,
+            self.left_mb * 1_000_000, int(self.offset_s * 1000), self.partition, seed, self.all_calls,
         )  # fmt: skip
 
 

@@ -256,6 +256,13 @@ class ClusterModel:
         return min((0 if one.majority_lost_at < 0 else one.wall - one.majority_lost_at for one in reports), default=0)
 
     @property
+    def node_troubles(self) -> list[tuple[str, int]]:
+        """A sentence about each node that runs but cannot work, and for how many milliseconds that has been so."""
+        reports = [node.measured for node in self.nodes.values() if node.measured and node.state not in FAILED]
+        newest = max(reports, key=lambda one: (one.controller_epoch, one.wall), default=None)
+        return [] if newest is None else [(each.sentence(), newest.wall - each.since) for each in newest.troubles]
+
+    @property
     def stopped(self) -> bool:
         """Whether all nodes are on this machine and none of them runs."""
         return bool(self.nodes) and all(node.state == DEAD for node in self.nodes.values())

@@ -139,6 +139,9 @@ def _head(room: ClusterModel, looking: ViewState, width: int, clock: str) -> Lin
     if failed := room.failed_nodes:
         told = " " + ", ".join(f"node {node.seat.id} is {node.state}" for node in failed).capitalize() + "."
         return ((told.ljust(width - len(corner)) + corner, "banner"),)
+    if troubles := room.node_troubles:
+        told = " " + " ".join(f"For {span(max(0, ms))}: {sentence}." for sentence, ms in troubles)
+        return ((told[: width - len(corner)].ljust(width - len(corner)) + corner, "banner"),)
     alive = sum(node.state in (*HEALTHY, "stopping") for node in room.nodes.values())
     parts: list[tuple[str, str]] = [("Barnabas", "title"), (f" {room.cluster_id}", "dim")]
     if room.description is None:

@@ -205,6 +205,9 @@ class AdminCore(ClientCore):
     def _usable_bytes(self, broker: int, timeout: float) -> PendingRequest[int]:
         return self._query(DescribeLogs(NO_ID, []), timeout, lambda answer: answer.usable, broker)
 
+    def _probe_disk(self, broker: int, timeout: float) -> PendingRequest[bool]:
+        return self._query(DescribeLogs(NO_ID, [], probe=True), timeout, lambda answer: not answer.hangs, broker)
+
     # --- Placement and leaders of partitions
 
     def _reassign(

@@ -33,6 +33,8 @@ class Injection(msgspec.Struct, frozen=True, omit_defaults=True):
     flush_delay_ms: int = 0  # added to the duration of each flush
     fail_flush: bool = False  # the next flush fails, and ends the node
     clock_ms: int = 0  # added to the node's wall clock
+    hung: bool = False  # flushes do not end
+    all_calls: bool = False  # with `hung`: writes and reads do not end either
 
     def sentence(self) -> str:
         """Describe the faults in words. Empty if there are none."""
@@ -41,6 +43,8 @@ class Injection(msgspec.Struct, frozen=True, omit_defaults=True):
             told.append(f"its disk has {self.room_bytes} bytes left")
         if self.flush_delay_ms:
             told.append(f"each flush of a file takes {self.flush_delay_ms} ms longer")
+        if self.hung:
+            told.append("all calls of its disk hang" if self.all_calls else "its flushes hang")
         if self.fail_flush:
             told.append("its next flush fails")
         if self.clock_ms:
@@ -114,6 +118,8 @@ class InjectionWatcher:
             self.system.room = told.room_bytes
         self.system.flush_delay = told.flush_delay_ms / 1000
         self.system.fail_flush = told.fail_flush
+        self.system.hangs = (lambda: injected(self._directory).hung) if told.hung else None
+        self.system.all_calls_hang = told.all_calls
         shift_wall(told.clock_ms)
         self._present = told
         return told.sentence()

@@ -17,6 +17,7 @@
     reset          the connections of the node are reset; the nodes connect again
     fill-disk      the node's disk has only so many bytes left
     slow-disk      each flush of the node takes longer
+    hang-disk      the flushes of the node do not end, or all calls of its disk
     fail-disk      the next flush of the node fails
     clock          the wall clock of the node is wrong
     corrupt        two bits of a log on the node's disk are flipped
@@ -45,11 +46,11 @@ from .links.control import LinkControl
 
 Verb = Literal[
     "kill", "stop", "restart", "wipe", "isolate", "cut", "split", "bridge", "slow", "reset", "fill-disk", "slow-disk",
-    "fail-disk", "clock", "corrupt", "elect-unclean",
+    "fail-disk", "clock", "corrupt", "elect-unclean", "hang-disk",
 ]  # fmt: skip
 VERBS: tuple[str, ...] = get_args(Verb)
 LINKS = ("isolate", "cut", "split", "bridge", "slow", "reset")
-INJECTED = ("fill-disk", "slow-disk", "fail-disk", "clock")
+INJECTED = ("fill-disk", "slow-disk", "hang-disk", "fail-disk", "clock")
 ALL_NODES = -1  # in place of a node id
 KEPT_FILES = (EVENTS_FILE, OLD_EVENTS_FILE, LOG_FILE, *OLD_LOG_FILES)  # a wipe keeps them: they show what happened
 
@@ -70,6 +71,7 @@ class NodeFault(msgspec.Struct, frozen=True, omit_defaults=True):
     offset_ms: int = 0  # clock
     partition: str = ""  # corrupt, elect-unclean: "orders-0"
     seed: int = 0  # corrupt: chooses the bits
+    all_calls: bool = False  # hang-disk: also writes and reads
 
 
 class FaultInjector:
@@ -119,6 +121,9 @@ class FaultInjector:
             case "slow-disk":
                 self._inject(fault.node, flush_delay_ms=fault.delay_ms)
                 return f"node {fault.node} takes {fault.delay_ms} ms longer for each flush"
+            case "hang-disk":
+                self._inject(fault.node, hung=True, all_calls=fault.all_calls)
+                return f"{'all calls of the disk' if fault.all_calls else 'the flushes'} of node {fault.node} hang"
             case "fail-disk":
                 self._inject(fault.node, fail_flush=True)
                 return f"the next flush of node {fault.node} will fail"
@@ -149,7 +154,7 @@ class FaultInjector:
                     return "the links of all nodes were healed"
                 self._links.heal(fault.node)
                 return f"the links of node {fault.node} were healed"
-            case "fill-disk" | "slow-disk" | "clock" | "fail-disk":
+            case "fill-disk" | "slow-disk" | "hang-disk" | "clock" | "fail-disk":
                 self._inject_nothing(fault.node)
                 return f"node {fault.node} no longer simulates faults"
             case _:

@@ -22,6 +22,13 @@ class OfNode:
         "",
         "How much longer the node waits for silent peers, because its own timers are late.",
     )
+    TROUBLE = Family(
+        "barnabas_node_trouble_seconds",
+        "gauge",
+        "node,kind",
+        "For how long a node has been unable to work, because of its disk, its loop or the network. Only the active "
+        "controller has it.",
+    )
     MESSAGES = Family("barnabas_messages_total", "counter", "direction", "Messages over ZeroMQ.")
     DROPPED = Family(
         "barnabas_dropped_messages_total",

@@ -145,6 +145,9 @@ class NodeMetrics:
         for family in (OfController.ELECTIONS, OfController.UNCLEAN, OfController.SHRINKS, OfController.EXPANDS):
             page.add(family, self._decisions[family])
         page.add(OfBroker.WAITING, len(controller.write_queue), labels(queue="metadata"))
+        for trouble in () if controller.troubles is None else controller.troubles.present.values():
+            seconds = max(0, self._node.wall - trouble.since) / 1000
+            page.add(OfNode.TROUBLE, seconds, labels(node=trouble.node, kind=trouble.kind))
         page.add(OfController.RAFT_LEADER, raft.leader)
         page.add(OfController.RAFT_EPOCH, raft.epoch)
         page.add(OfController.RAFT_VOTE, raft.voted_for)

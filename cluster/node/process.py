@@ -30,6 +30,7 @@ from ..directory.process_registry import forget_failure, record_failure
 from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.disk_and_clock import FAULTS_FILE, InjectionWatcher, allowed
 from .allocator import keep_freed_memory
+from .blocked_loop import watching_loop
 from .reports import NodeReport, ReportChannel
 from .start import finish, opened_node
 
@@ -151,7 +152,10 @@ def _live(
         signals=signals,
         on_event=on_event,
     ) as (node_loop, write_event):
-        return node_loop.run()
+        node = formatted.config.node(node_id)
+        ports = [at.port for at in (node.kafka_endpoint, *(each.endpoint for each in node.listeners)) if at is not None]
+        with watching_loop(lambda: node_loop.last_input_at, ports, formatted.config.timing.broker_session_ms, say):
+            return node_loop.run()
 
 
 def _to_log(path: Path) -> Callable[[str], None]:

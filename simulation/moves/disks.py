@@ -1,5 +1,5 @@
-"""Faults of disks that are slow, full, or report errors. `storage_corruption` has the disks that damage data without an
-error.
+"""Faults of disks that are slow, hung, full, or report errors. `storage_corruption` has the disks that damage data
+without an error.
 """
 
 from __future__ import annotations
@@ -31,6 +31,20 @@ class SlowDisk(Fault, frozen=True):
 
     def sentence(self) -> str:
         return f"{self.host} x{self.factor} for {seconds(self.for_us)}"
+
+
+class HungDisk(Fault, frozen=True):
+    """No flush ends for a while."""
+
+    host: str
+    for_us: Micros
+
+    def strike(self, nemesis: Nemesis) -> bool:
+        nemesis.world.hosts[self.host].hung_until = nemesis.world.now + self.for_us
+        return True
+
+    def sentence(self) -> str:
+        return f"{self.host} for {seconds(self.for_us)}"
 
 
 class DiskFull(Fault, frozen=True):
@@ -101,6 +115,12 @@ class ReadError(Fault, frozen=True):
 def slow_disk(nemesis: Nemesis) -> Draws:
     name = nemesis.chosen(nemesis.servers)
     yield 0, SlowDisk(name, nemesis.random.choice((5, 50, 500)), nemesis.exponential(3_000_000))
+
+
+@move
+def hung_disk(nemesis: Nemesis) -> Draws:
+    """Most hangs are long enough for the node to give way."""
+    yield 0, HungDisk(nemesis.chosen(nemesis.servers), 3_000_000 + nemesis.exponential(3_000_000))
 
 
 @move

@@ -382,6 +382,7 @@ class World:
         if node is None or host.flushing is not None or not host.disk.dirty():
             return
         flush = host.flushing = host.disk.start_flush()
+        node.flush_began(self.times(host)[0])
         self.later(host, self.flush_time(host) * host.slowness, lambda: self._flushed(host, flush))
 
     def hurry(self, host: Host) -> None:
@@ -395,6 +396,9 @@ class World:
         assert node is not None
         if host.flushing is not flush:
             return  # `hurry` has already finished this flush
+        if self.now < host.hung_until:
+            self.later(host, host.hung_until - self.now, lambda: self._flushed(host, flush))
+            return
         host.flushing = None
         try:
             flush.run()

@@ -107,6 +107,7 @@ class Host:
         self.alarm_for = (Millis(-1), 0)
         self.stopped: str | None = None  # why the process ended by itself
         self.slowness = 1  # a factor for the duration of flushes and jobs
+        self.hung_until: Micros = 0  # no flush ends before this time
         self.cpu_us: Micros = 0  # the time that each input takes
         self.busy_until: Micros = 0
         self.turn_us: Micros = 0  # inputs that arrive within this time after the first one belong to its turn

@@ -1,9 +1,10 @@
-"""A real disk with injected faults, for chaos tests: full, slow, or unable to flush.
+"""A real disk with injected faults, for chaos tests: full, slow, hung, or unable to flush.
 
 A node uses it only if its cluster file says `faults = "allowed"`. Without an injected fault it behaves like `System`. A
 *full* disk behaves as in the operating system: one write fills the remaining space, the next one fails with ENOSPC, and
 `free()` returns the remaining space. Deleting files does not free space, as if another program had taken it. A *slow*
-disk delays each flush by a fixed time. On a *failing* disk the next flush fails with EIO.
+disk delays each flush by a fixed time. On a *hung* disk, flushes or all calls do not return. On a *failing* disk the
+next flush fails with EIO.
 """
 
 from __future__ import annotations
@@ -11,10 +12,12 @@ from __future__ import annotations
 import errno
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from .flush import System
 from .interface import Buffer
+
+HUNG_LOOK_S = 0.05
 
 
 class InjectedSystem(System):
@@ -25,8 +28,22 @@ class InjectedSystem(System):
         # Seconds by which each synced file, or one sync of the whole file system, is delayed.
         self.flush_delay: float = 0.0
         self.fail_flush = False  # the next flush fails, and the disk stays failed
+        # Says whether flushes still hang. The call itself asks, because it may block the thread that sets the fields.
+        self.hangs: Callable[[], bool] | None = None
+        self.all_calls_hang = False  # writes and reads hang like flushes
+
+    def _hang(self) -> None:
+        while (hangs := self.hangs) is not None and hangs():
+            time.sleep(HUNG_LOOK_S)
+
+    def pread(self, fd: int, length: int, offset: int) -> bytes:
+        if self.all_calls_hang:
+            self._hang()
+        return super().pread(fd, length, offset)
 
     def writev(self, fd: int, buffers: Sequence[Buffer]) -> int:
+        if self.all_calls_hang:
+            self._hang()
         room = self.room
         if room is None:
             return super().writev(fd, buffers)
@@ -53,6 +70,7 @@ class InjectedSystem(System):
         super().sync_all(fd)
 
     def _before_a_sync(self) -> None:
+        self._hang()
         if self.flush_delay:
             time.sleep(self.flush_delay)
         if self.fail_flush:

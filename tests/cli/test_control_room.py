@@ -26,6 +26,7 @@ from barnabas.actors.messages.describe_cluster import (
 from barnabas.actors.messages.envelope import Partition, TopicId
 from barnabas.actors.messages.group_admin import GroupDescription, MemberDescription
 from barnabas.actors.messages.metrics import Measured, ReplicaMeasure
+from barnabas.actors.messages.troubles import Trouble
 from barnabas.actors.metadata.internal_topics import partition_of
 from barnabas.cli.dashboard.groups import view as view_of
 from barnabas.cli.dashboard.keys import Action, ViewState, press
@@ -114,6 +115,12 @@ def test_a_transaction_is_shown_when_the_last_stable_offset_stands_still() -> No
     assert "HELD" not in screen_after(10, 0) + screen_after(42, 1_500)
     assert all(text in screen_after(42, 2_500) for text in ("1 held by a transaction", "HELD AT", " 42"))
     assert "HELD" not in screen_after(-1, 2_600)
+
+
+def test_a_node_in_trouble_is_named() -> None:
+    report = counted(3, at=0)
+    troubled = msgspec.structs.replace(report.measured, wall=9_000, troubles=[Trouble(2, "disk", 2_000)])
+    assert "For 7.0 s: the disk of node 2 hangs or is slow." in lines(room(report._replace(measured=troubled)))[0]
 
 
 def test_a_lost_majority_is_shown_when_all_brokers_that_answer_report_it() -> None:

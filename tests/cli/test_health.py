@@ -16,6 +16,7 @@ from barnabas.actors.messages.describe_cluster import (
     PartitionDescription,
     TopicDescription,
 )
+from barnabas.actors.messages.troubles import Trouble
 from barnabas.cli import health
 from barnabas.cli.main import main
 from barnabas.cli.topic_sizes import size_text
@@ -59,7 +60,8 @@ def test_health_follows_the_failures_of_a_cluster(ask):
 class Answers:
     """An admin of a cluster whose brokers all answer."""
 
-    def __init__(self, cluster, full):
+    def __init__(self, cluster, full, hung=()):
+        self.probe_disk = lambda broker, timeout: broker not in hung
         self.describe_cluster = lambda timeout: cluster
         self.usable_bytes = lambda broker, timeout: int(broker not in full)
         self.list_offsets = lambda partitions, timeout: {}
@@ -94,6 +96,23 @@ def test_health_says_whether_writes_work(described, monkeypatch, capsys, configs
     partition = PartitionDescription(0, [1, 2, 3], isr, [], 1, 0, 0, adding=adding)
     cluster = replace(described, topics=[TopicDescription(bytes(16), "t", configs, [partition])] if isr else [])
     monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(Answers(cluster, full)))
+    assert main(["health"]) == line.startswith("unhealthy")
+    assert line in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("isr", "hung", "line"),
+    [
+        ([1, 2, 3], {1}, "unhealthy: broker 1 does not flush within 2 s"),
+        ([1, 2], {2}, "unhealthy: the disk of node 2 hangs or is slow since 1970-01-01T00:00:01.000Z"),
+        ([1, 3], {2}, "1 under-replicated; the disk of node 2 hangs or is slow since 1970"),
+        ([1], {2}, "unhealthy: too few replicas in sync for t-0; the disk of node 2 hangs"),
+    ],
+)
+def test_health_names_a_disk_that_hangs(described, monkeypatch, capsys, isr, hung, line):
+    topic = TopicDescription(bytes(16), "t", TWO, [PartitionDescription(0, [1, 2, 3], isr, [], 1, 0, 0)])
+    cluster = replace(described, topics=[topic], troubles=[Trouble(2, "disk", 1_000)])
+    monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(Answers(cluster, (), hung)))
     assert main(["health"]) == line.startswith("unhealthy")
     assert line in capsys.readouterr().out
 

@@ -1,0 +1,195 @@
+"""A node that runs but cannot work gives way to better ones, and only to better ones. All on simulated time."""
+
+from __future__ import annotations
+
+import pytest
+
+from barnabas.actors.controller.troubles import RETURN_MS, Troubles
+from barnabas.actors.events.controller import (
+    NodeInTrouble,
+    NodeRecovered,
+    PartitionLeaderChanged,
+    QuorumLeaderElected,
+    QuorumLeaderResigned,
+)
+from barnabas.simulation import lasting_faults
+from barnabas.simulation.network import NEVER, HostileNetwork, NetworkRates, both_ways
+from barnabas.simulation.run import Options, simulate
+from barnabas.simulation.swarm import Shape
+from support.worlds.cluster_world import MS, NODES, Cluster, lost
+
+SEPARATE = Shape(combined=False)
+
+
+def write(cluster: Cluster, seconds: int) -> None:
+    for _ in range(5 * seconds):
+        cluster.produce()
+        cluster.run(200)
+
+
+def hang(cluster: Cluster, name: str) -> None:
+    cluster.world.hosts[name].hung_until = NEVER
+
+
+def slow(cluster: Cluster, names: list[str], least_ms: int, most_ms: int) -> None:
+    usual, random = cluster.world.flush_time, cluster.world.random("slow")
+    cluster.world.flush_time = lambda host: (
+        random.randint(least_ms, most_ms) * MS if host.name in names else usual(host)
+    )
+
+
+def stutter(cluster: Cluster, name: str, seconds: int) -> None:
+    """Each write blocks the loop for 1.2 s, which is too short for any timeout."""
+    for at_ms in range(0, seconds * 1000, 1_250):
+        cluster.world.at(at_ms * MS, lambda: cluster.world.pause(name, 1_200 * MS))
+
+
+def cut(cluster: Cluster, names: list[str]) -> HostileNetwork:
+    network = cluster.world.network = HostileNetwork(NetworkRates(), cluster.world)
+    for name in names:
+        network.cut(both_ways([name], [other for other in NODES if other != name]), NEVER)
+    return network
+
+
+def named(cluster: Cluster) -> set[tuple[str, str]]:
+    return {(f"b{event.node}", event.kind) for event in cluster.told(NodeInTrouble)}
+
+
+def elections(cluster: Cluster) -> int:
+    return len(cluster.told(PartitionLeaderChanged)) + len(cluster.told(QuorumLeaderElected))
+
+
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("victim", [Cluster.leader, lambda cluster: cluster.followers()[0]], ids=["leader", "follower"])
+def test_writes_go_on_beside_a_hung_disk(seed, victim):
+    cluster = Cluster(seed).begin()
+    cluster.produced()
+    name = victim(cluster)
+    hang(cluster, name)
+    cluster.produced(limit_ms=5_500)
+    assert cluster.produced(20) < 500
+    assert named(cluster) == {(name, "disk")}
+    assert not lost(cluster)
+
+
+@pytest.mark.parametrize("durability", ["fsync", "os"])
+def test_a_broker_with_slow_flushes_stays_out_and_leads_again_when_it_has_been_well_for_a_while(durability):
+    cluster = Cluster(durability=durability).begin()
+    first = cluster.leader()
+    slow(cluster, names := [first], 2_000, 2_000)
+    write(cluster, 15)
+    successor, before = cluster.leader(), len(cluster.events)
+    assert successor != first and cluster.produced(20) < 500
+    cluster.run(2 * RETURN_MS)  # also without writes
+    assert cluster.events[before:] == [] and len(cluster.isr(successor)) == 2
+    names.clear()
+    cluster.until(cluster.whole, 10_000)
+    assert [event.node for event in cluster.told(NodeRecovered)] == [int(first[1:])]
+    assert cluster.until(lambda: cluster.leader() == first, 2 * RETURN_MS) > RETURN_MS - 2_000
+    assert not lost(cluster)
+
+
+def test_a_node_whose_loop_stalls_again_and_again_loses_both_of_its_roles():
+    cluster = Cluster().begin()
+    for role in (Cluster.active, Cluster.leader):
+        name = role(cluster)
+        stutter(cluster, name, 12)
+        write(cluster, 10)
+        assert role(cluster) != name and (name, "loop") in named(cluster)
+        write(cluster, 35)
+    assert not lost(cluster)
+
+
+def test_an_active_controller_with_a_hung_disk_resigns_and_is_still_named():
+    cluster = Cluster().begin()
+    name = cluster.active()
+    hang(cluster, name)
+    write(cluster, 8)
+    assert cluster.active() not in (name, "nowhere")
+    assert [event.cause for event in cluster.told(QuorumLeaderResigned)] == [
+        f"the disk of node {name[1]} hangs or is slow"
+    ]
+    assert [trouble.node for trouble in cluster.broker(cluster.active()).lifecycle.troubles] == [int(name[1])]
+
+
+@pytest.mark.parametrize("durability", ["fsync", "os"])
+@pytest.mark.parametrize(("least_ms", "most_ms"), [(2_000, 2_000), (300, 4_000), (10**6, 10**6)])
+def test_no_leader_changes_while_all_disks_are_slow_alike(durability, least_ms, most_ms):
+    cluster = Cluster(durability=durability).begin()
+    before = elections(cluster)
+    slow(cluster, NODES, least_ms, most_ms)
+    write(cluster, 120)
+    assert elections(cluster) == before
+    assert named(cluster) == {(name, "disk") for name in NODES}
+
+
+def test_a_leader_without_enough_better_replicas_keeps_its_role():
+    cluster = Cluster(shape=SEPARATE).begin()
+    leader = cluster.leader()
+    cluster.world.crash(cluster.followers()[0])
+    slow(cluster, [leader], 2_000, 2_000)
+    write(cluster, 20)
+    assert cluster.leader() == leader and len(cluster.isr(leader)) == 2 and cluster.acked
+
+
+def test_a_slow_broker_joins_again_where_it_is_needed():
+    cluster = Cluster(shape=SEPARATE).begin()
+    sick, other = cluster.followers()
+    slow(cluster, [sick], 2_000, 2_000)
+    write(cluster, 10)
+    assert int(sick[1]) not in cluster.isr(cluster.leader())
+    cluster.world.crash(other)
+    cluster.produced(limit_ms=30_000)
+
+
+def test_one_pause_is_no_trouble():
+    cluster = Cluster().begin()
+    cluster.produce()
+    cluster.world.at(1 * MS, lambda: cluster.world.pause(cluster.leader(), 8_000 * MS))
+    write(cluster, 12)
+    assert cluster.whole() and not named(cluster)
+
+
+@pytest.mark.parametrize("shrunk", [False, True])
+def test_a_leader_that_reaches_no_follower_gives_way(shrunk, monkeypatch):
+    cluster = Cluster(shape=SEPARATE).begin()
+    cluster.produced()
+    first = cluster.leader()
+    network = cut(cluster, [first])
+    if shrunk:  # the leader is alone in the ISR before the controller looks, and the others are in the ELR
+        with monkeypatch.context() as patch:
+            patch.setattr(Troubles, "review", lambda self, ctx: [])
+            write(cluster, 7)
+        assert len(cluster.isr(first)) == 1
+    cluster.produced(limit_ms=5_500)
+    assert cluster.leader() != first and named(cluster) == {(first, "network")}
+    before = elections(cluster)
+    write(cluster, 70)
+    assert elections(cluster) == before
+    network.heal()
+    cluster.until(lambda: cluster.leader() == first, 2 * RETURN_MS)
+    assert not lost(cluster)
+
+
+def test_leaders_do_not_go_round_while_no_broker_reaches_another():
+    cluster = Cluster(shape=SEPARATE).begin()
+    cluster.produced()
+    before, network = elections(cluster), cut(cluster, NODES)
+    write(cluster, 90)
+    assert elections(cluster) - before <= 2
+    network.heal()
+    cluster.produced(limit_ms=10_000)
+    assert not lost(cluster)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("hung_disk", [True, False])
+def test_the_simulator_notices_a_broker_that_does_not_give_way(hung_disk, monkeypatch):
+    fault = lasting_faults.LastingFault("b1", hung_disk)
+    monkeypatch.setattr(lasting_faults.LastingFault, "draw", lambda brokers, random: fault)
+    shape = Shape(combined=False, partitions=3, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=150)
+    options = Options(shape=shape, workloads=(), weights={}, converge_s=20)
+    report = simulate(1, 2, options)
+    assert report.violations == [] and report.premises["L11"] == 1
+    monkeypatch.setattr(Troubles, "review", lambda self, ctx: [])
+    assert simulate(1, 2, options).violations[0].startswith("L11")
