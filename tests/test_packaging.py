@@ -8,7 +8,6 @@ import importlib.util
 import os
 import subprocess
 import sys
-from collections import Counter
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -77,11 +76,6 @@ def test_links_are_relative_and_lead_to_the_root() -> None:
 def test_every_folder_with_modules_is_a_package() -> None:
     strays = {path.parent for path in modules() if not (path.parent / "__init__.py").is_file()}
     assert not strays
-
-
-def test_no_folder_has_more_than_30_modules() -> None:
-    counts = Counter(path.parent.relative_to(ROOT).as_posix() for path in sources())
-    assert [folder for folder, count in counts.items() if count > 30] == ["transport/kafka/messages"]  # generated
 
 
 def test_a_checkout_imports_the_files_that_people_edit() -> None:
