@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from ..actors.messages.security import Quota as Quota
     from ..actors.messages.security import QuotaEntity as QuotaEntity
     from ..actors.messages.security import UserDescription as UserDescription
+    from ..actors.messages.troubles import Trouble as Trouble
     from .access import Access as Access
     from .acls import acls_for as acls_for
     from .admin import Admin as Admin
@@ -102,6 +103,7 @@ _HOMES = {
     "TopicId": "..actors.messages.envelope",
     "TopicPartition": ".fetch_buffer",
     "TopicPartitions": "..actors.messages.groups",
+    "Trouble": "..actors.messages.troubles",
     "Transaction": ".transaction",
     "TransactionDetails": ".internals.transaction_admin",
     "TransactionListing": ".internals.transaction_admin",

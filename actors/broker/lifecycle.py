@@ -197,7 +197,7 @@ class BrokerLifecycle:
             self.state == "stopping",
             self._answered_sequence,
             pace if pace.longest_ms or self.probing else None,
-            self._silent_leaders(ctx.now),
+            tuple(self._silent_leaders(ctx.now).items()),
         )
         self.controllers.tell_all(beat, ctx)
         ctx.set_timer(HeartbeatTimer(), self.heartbeat_ms)

@@ -58,7 +58,7 @@ class Troubles:
 
     def on_heartbeat(self, beat: BrokerHeartbeat, now: Millis) -> None:
         pace = beat.pace or _QUICK
-        self._reports[beat.broker] = _Report(now, pace, beat.silent_leaders)
+        self._reports[beat.broker] = _Report(now, pace, dict(beat.silent_leaders))
         if pace.lost_ms:
             self._probing_until = Millis(now + LEAST_PATIENCE_MS)
 

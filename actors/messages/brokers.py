@@ -80,7 +80,7 @@ class BrokerHeartbeat(Message, frozen=True):
     want_stop: bool
     answered: int = -1
     pace: Pace | None = None  # None: it has not waited lately, and the controller has not asked
-    silent_leaders: dict[int, int] = {}
+    silent_leaders: tuple[tuple[int, int], ...] = ()
 
 
 class HeartbeatReply(Message, frozen=True):

@@ -44,6 +44,7 @@ NOT_PLAYED = {
     "barnabas chaos error",
     "barnabas chaos fail-disk",
     "barnabas chaos fill-disk",
+    "barnabas chaos hang-disk",
     "barnabas chaos isolate",
     "barnabas chaos requests",  # needs a Kafka client: tests/cluster/faults/test_protocol_faults.py runs it
     "barnabas chaos reset",
