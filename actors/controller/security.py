@@ -85,7 +85,7 @@ def alter_user(image: MetadataImage, request: AlterUser) -> AdminResult:
         _user_named(image, name)
     before = users.get(name) or UserChanged(name, image.end)
     credentials, keys = _credentials_after(before, request), _keys_after(image, before, request)
-    if not credentials and not keys:
+    if not credentials and (request.deleted or not keys):  # for Kafka's tools, a user ends with its last password
         return AdminResult([UserDeleted(name)] if name in users else [], _ASKED)
     _refuse_more("users", len(users) + (name not in users), MAX_USERS)
     return AdminResult([UserChanged(name, before.created, credentials, keys)], _ASKED)

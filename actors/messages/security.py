@@ -44,7 +44,7 @@ class ScramCredential(Part, frozen=True):
 
 class AlterUser(AdminRequest, frozen=True):
     """Changes the credentials of a user, and creates the user if necessary. A user without credentials and keys is
-    deleted, as in Kafka.
+    deleted, as in Kafka. So is one whose last credential is `deleted`, with its keys.
     """
 
     sent_by = Sender.CLIENT

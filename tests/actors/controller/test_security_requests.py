@@ -177,3 +177,13 @@ def test_the_salt_is_limited(cluster):
     for more, error in ((0, ErrorCode.NONE), (1, ErrorCode.UNACCEPTABLE_CREDENTIAL)):
         credential = replace(CREDENTIAL, salt=bytes(security.MAX_SALT_BYTES + more))
         assert ask(cluster, AlterUser, "ann", [credential]).error is error
+
+
+def test_the_keys_of_a_user_end_with_its_last_password(cluster):
+    other = credential_of_password(Scram.SHA_512, b"pencil", b"salt", 4096)
+    ask(cluster, AlterUser, "ann", [CREDENTIAL, other], key=KEY)
+    ask(cluster, AlterUser, "ann", deleted=[Scram.SHA_512])
+    ask(cluster, AlterUser, "ann", [other], deleted=[Scram.SHA_256])
+    assert cluster.image.security.keys == {KEY: "ann"}
+    ask(cluster, AlterUser, "ann", deleted=[Scram.SHA_512])
+    assert not cluster.image.security.users and not cluster.image.security.keys
