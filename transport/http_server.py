@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import re
 import socket
 import traceback
 from collections.abc import Awaitable, Callable
@@ -34,6 +35,8 @@ MAX_TRANSFER_MS = 10_000  # for a whole request to arrive, or a response to leav
 MAX_IDLE_MS = 120_000  # between two requests; longer than clients keep a connection in their pools
 LINGER_MS = 1_000  # a close with unread bytes resets the connection, and the client would lose the last response
 READ_BYTES = 16 << 10  # at once from one client: parsing so many of the smallest chunks takes about 10 ms
+
+_FIXED_HOST = re.compile(rb"(?:localhost|[0-9.]+|\[[0-9a-f:.]+\])(?::[0-9]+)?")  # no foreign DNS decides about it
 
 
 class Request(NamedTuple):
@@ -213,6 +216,8 @@ class HttpConnection(asyncio.BufferedProtocol):
         headers = list(head.headers)
         if len(head.target) + sum(len(name) + len(value) for name, value in headers) > MAX_HEAD:
             self._refuse_head()  # h11 limits only a head that is incomplete
+        elif _is_from_foreign_page(head.method, dict(headers)):
+            self.refuse(403, "The request comes from a web page of another origin.")
         elif int(dict(headers).get(b"content-length", 0)) > self._server.max_body:
             self._refuse_body()
         elif self._http.they_are_waiting_for_100_continue:
@@ -325,3 +330,14 @@ class HttpConnection(asyncio.BufferedProtocol):
     def _forget(self) -> None:
         self._hold(0)
         self._server.connections.discard(self)
+
+
+def _is_from_foreign_page(method: bytes, headers: dict[bytes, bytes]) -> bool:
+    """Browsers name the page that sends a request. A name that equals `Host` proves nothing, because the page's owner
+    can point that name at this machine. A person may follow a link to the port.
+    """
+    if (origin := headers.get(b"origin")) is not None:
+        host = headers.get(b"host", b"").lower()
+        return origin.lower().partition(b"://")[2] != host or not _FIXED_HOST.fullmatch(host)
+    followed_link = method == b"GET" and headers.get(b"sec-fetch-dest") == b"document"
+    return headers.get(b"sec-fetch-site") in (b"cross-site", b"same-site") and not followed_link

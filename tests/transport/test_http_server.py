@@ -298,3 +298,22 @@ def test_stalled_handshakes_end_and_take_no_place_of_a_client_that_was_served(tm
 
     allow_descriptors(2048)
     played(script, Authority(tmp_path))
+
+
+def test_a_foreign_page_is_refused_and_a_program_is_served_under_any_name(play):
+    async def script(scene):
+        for status, method, host, more in (
+            (403, "POST", "localhost:1", "Origin: https://shop.example\r\nContent-Type: text/plain\r\n"),
+            (403, "POST", "localhost:1", "Origin: http://localhost:2\r\n"),
+            (403, "POST", "localhost:1", "Origin: null\r\n"),
+            (403, "POST", "shop.example:1", "Origin: http://shop.example:1\r\n"),
+            (403, "GET", "localhost:1", "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: script\r\n"),
+            (200, "GET", "localhost:1", "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document\r\n"),
+            (200, "POST", "127.0.0.1:1", "Origin: http://127.0.0.1:1\r\n"),
+            (200, "POST", "shop.example", ""),
+        ):
+            asked = f"{method} /{status} HTTP/1.1\r\nHost: {host}\r\n{more}\r\n".encode()
+            assert (await (await scene.client()).ask(asked))[0] == status, asked
+        assert scene.handled == ["/200"] * 3
+
+    play(script)
