@@ -9,15 +9,19 @@ The message of a ValueError has no part of the text.
 
 import re
 from collections.abc import Iterable
+from itertools import pairwise
 from typing import NamedTuple
 
 PLAIN, SCRAM = "PlainLoginModule", "ScramLoginModule"
 SERVER = "KafkaServer"
 
-_COMMENT = r"\s++|//.*+|/\*(?s:.*?)\*/"
-_WORD = r""""(?:\\.|[^"\\\n])*+"|'(?:\\.|[^'\\\n])*+'|(?:(?!//|/\*)[^\s"'{};=])++"""
+_COMMENT = r"[\0- ]++|//[^\r\n]*+|/\*(?s:.*?)\*/"
+_WORD = r""""(?:\\(?s:.)|[^"\\\r\n])*+"|'(?:\\(?s:.)|[^'\\\r\n])*+'|[^\0- "'{};=/]++"""
 _TOKEN = re.compile(rf"{_COMMENT}|({_WORD}|[{{}};=])")
-_ESCAPES = {"n": "\n", "r": "\r", "t": "\t"}
+_ESCAPE = re.compile(r"\\(?:([0-3][0-7]{0,2}|[4-7][0-7]?)|(.))", re.DOTALL)
+_ESCAPES = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
+_FLAGS = ("required", "requisite", "sufficient", "optional")
+_PROPERTY = re.compile(r"\$\{(?!\{)[^}]*\}")
 
 
 class Entry(NamedTuple):
@@ -33,8 +37,15 @@ class Entry(NamedTuple):
     @property
     def login(self) -> tuple[str, str] | None:
         """The name and the password with which the owner of the entry logs in, or None."""
-        name, password = self.options.get("username"), self.options.get("password")
+        name, password = self.value("username"), self.value("password")
         return (name, password) if name and password else None
+
+    def value(self, option: str) -> str:
+        """Raises ValueError if Java would put a system property into the value, which it does only in a file."""
+        value = self.options.get(option, "")
+        if self.section and _PROPERTY.search(value):
+            raise ValueError("a value has a placeholder ${...} for a property of Java: write the value itself")
+        return value
 
 
 def entries(text: str) -> list[Entry]:
@@ -45,13 +56,16 @@ def entries(text: str) -> list[Entry]:
     while position < len(text):
         token = _TOKEN.match(text, position)
         if token is None:
-            raise ValueError(f"a quotation or comment on line {text.count(chr(10), 0, position) + 1} has no end")
+            line = text.count("\n", 0, position) + 1
+            if text[position] == "/" and not text.startswith("/*", position):
+                raise ValueError(f"Java reads the single slash on line {line} as a comment: use quotes, or //")
+            raise ValueError(f"a quotation or comment on line {line} has no end")
         position = token.end()
         if token[1] == "{":
             section, words = _unquoted("".join(words)), []
         elif token[1] in (";", "}"):
             if words and (module := words[0].rpartition(".")[2]) in (PLAIN, SCRAM):
-                found.append(Entry(section, module, _options(module, words[2:])))
+                found.append(Entry(section, module, _options(module, words[1:])))
             words = []
         elif token[1]:
             words.append(token[1])
@@ -61,25 +75,37 @@ def entries(text: str) -> list[Entry]:
 
 
 def users_in(found: Iterable[Entry], module: str) -> dict[str, str]:
-    """Return the passwords by user. As in Kafka, `username` is no user of PLAIN. Its SCRAM user must exist too."""
+    """Return the passwords by user. Raises ValueError.
+
+    As in Kafka, the first entry that names a user counts, and `username` is no user of PLAIN. Its SCRAM user must exist
+    too.
+    """
     users: dict[str, str] = {}
     for entry in found:
         if entry.module == module:
-            users.update([entry.login] if module == SCRAM and entry.login else [])
-            users |= {key[5:]: value for key, value in entry.options.items() if key.startswith("user_")}
+            own = dict([entry.login] if module == SCRAM and entry.login else [])
+            users = own | {key[5:]: entry.value(key) for key in entry.options if key.startswith("user_")} | users
     return users
 
 
-def plain_users(text: str) -> dict[str, str]:
-    """Return the users of PLAIN. Of a file, only the sections for Kafka's brokers count. Raises ValueError."""
-    found = [each for each in entries(text) if each.module == PLAIN and each.section.rpartition(".")[2] in ("", SERVER)]
+def plain_users(text: str, listener: str) -> dict[str, str]:
+    """Return the users of PLAIN in a file. The listener's own section hides the general one. Raises ValueError."""
+    found, own = entries(text), f"{listener.lower()}.{SERVER}"
+    wanted = (own,) if own in _sections(text) else ("", SERVER)
+    found = [each._replace(section=SERVER) for each in found if each.module == PLAIN and each.section in wanted]
     if not found:
-        raise ValueError("expected a PlainLoginModule, alone or in the section KafkaServer")
+        raise ValueError(f"expected a PlainLoginModule, alone or in the section {own} or else {SERVER}")
     return users_in(found, PLAIN)
 
 
+def _sections(text: str) -> set[str]:
+    words = filter(None, _TOKEN.findall(text))
+    return {_unquoted(name) for name, sign in pairwise(words) if sign == "{"}
+
+
 def _options(module: str, words: list[str]) -> dict[str, str]:
-    if len(words) % 3 or any(sign != "=" for sign in words[1::3]):
+    flag, *words = words or [""]
+    if _unquoted(flag).lower() not in _FLAGS or len(words) % 3 or any(sign != "=" for sign in words[1::3]):
         raise ValueError(f'expected `required` after the {module}, and then options such as user_NAME="PASSWORD"')
     return dict(zip(map(_unquoted, words[::3]), map(_unquoted, words[2::3]), strict=True))
 
@@ -87,4 +113,6 @@ def _options(module: str, words: list[str]) -> dict[str, str]:
 def _unquoted(word: str) -> str:
     if not word.startswith(('"', "'")):
         return word
-    return re.sub(r"\\(.)", lambda found: _ESCAPES.get(found[1], found[1]), word[1:-1])
+    return _ESCAPE.sub(
+        lambda found: chr(int(found[1], 8)) if found[1] else _ESCAPES.get(found[2], found[2]), word[1:-1]
+    )

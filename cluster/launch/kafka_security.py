@@ -192,7 +192,13 @@ class SecuritySettings:
     def _users(self, listener: Listener, mechanism: str) -> dict[str, str]:
         module = jaas.PLAIN if mechanism == "PLAIN" else jaas.SCRAM
         found = (jaas.users_in(entries, module) for entries in self._jaas_entries(listener, mechanism))
-        users = self._client_users() | next(filter(None, found), {})
+        users = self._client_users()
+        try:
+            users |= next(filter(None, found), {})
+        except ConfigError:
+            raise
+        except ValueError as error:
+            raise ConfigError(f"the JAAS file of the listener {listener.name} cannot be used: {error}.") from None
         if not all(name and password for name, password in users.items()):
             raise ConfigError(f"a user of {mechanism} at the listener {listener.name} has no name or no password.")
         return users

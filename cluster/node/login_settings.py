@@ -41,7 +41,7 @@ def login_settings(config: ClusterConfig, listener: Listener, log: Callable[[str
 
 def static_users(listener: Listener) -> dict[str, str]:
     """Return the passwords of the listener's own users. Raises UnusableFile."""
-    return _users_in(listener.users_file) | listener.users
+    return _users_in(listener.users_file, listener.name) | listener.users
 
 
 def _value(config: ClusterConfig, name: str) -> str:
@@ -76,9 +76,9 @@ def _tokens(config: ClusterConfig, listener: Listener, log: Callable[[str], None
     return TokenCheck(keys, listener.audience, listener.issuer, int(skew_s), claim)
 
 
-def _users_in(path: str | None) -> dict[str, str]:
+def _users_in(path: str | None, listener: str) -> dict[str, str]:
     try:
-        return {} if path is None else plain_users(text_of(path))
+        return {} if path is None else plain_users(text_of(path), listener)
     except ValueError as error:
         raise UnusableFile(f"{path} is not a JAAS file for PLAIN: {error}") from None
 

@@ -126,5 +126,6 @@ class TokenIssuer:
     def token(self, user: str = "alice", *, key_id: str | None = None, **claims: object) -> str:
         """Return a token for an hour. A claim of None is left out."""
         claims = {"sub": user, "aud": self.AUDIENCE, "iss": self.ISSUER, "exp": int(time.time()) + 3600} | claims
+        claims.setdefault("iat", int(time.time()))
         given = {name: value for name, value in claims.items() if value is not None}
         return jwt.encode(given, self._key, "ES256", {"kid": key_id or self._id})

@@ -54,7 +54,9 @@ def log_in(client: KafkaClient, mechanism: str, user: str, secret: str, version:
     if mechanism == "PLAIN":
         return exchange(f"\0{user}\0{secret}".encode())
     if mechanism == "OAUTHBEARER":
-        return exchange(f"n,,\x01auth=Bearer {secret}\x01\x01".encode())
+        response = exchange(f"n,,\x01auth=Bearer {secret}\x01\x01".encode())
+        assert not response.error_code, "a bad token gets a challenge first"
+        return exchange(b"\x01") if response.auth_bytes == b'{"status":"invalid_token"}' else response
     bare = f"n={user.replace('=', '=3D').replace(',', '=2C')},r=abc"
     final, expected = scram_final(mechanism, bare, exchange(f"n,,{bare}".encode()).auth_bytes, secret)
     response = exchange(final)

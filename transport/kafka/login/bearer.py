@@ -12,6 +12,8 @@ import jwt
 from ...changing_files import Reloaded, UnusableFile
 from .tokens import LoginFailed
 
+MIN_RSA_BITS = 2048  # RFC 7518, section 3.3
+
 _ALGORITHMS = {  # by type of key. A token cannot choose one with a shared secret, or none.
     "RSA": ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"),
     "EC": ("ES256", "ES384", "ES512"),
@@ -28,17 +30,24 @@ class SigningKey(NamedTuple):
 def signing_keys(text: str, path: str) -> list[SigningKey]:
     """Return the public keys for signatures in the text of a JWKS file. Raises UnusableFile."""
     try:
-        keys = [
-            SigningKey(each.get("kid"), algorithms, jwt.PyJWK(each).key)
-            for each in json.loads(text)["keys"]
-            if each.get("use", "sig") == "sig" and "d" not in each
-            if (algorithms := tuple(name for name in _ALGORITHMS.get(each["kty"], ()) if each.get("alg", name) == name))
-        ]
-    except (jwt.PyJWTError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        keys = [key for each in json.loads(text)["keys"] if (key := _signing_key(each))]
+    except (ValueError, LookupError, TypeError, RecursionError):
         raise UnusableFile(f'{path} is not a JWKS file, expected JSON with valid "keys"') from None
     if not keys:
-        raise UnusableFile(f"{path} has no public key for signatures with RSA, EC or EdDSA")
+        raise UnusableFile(f"{path} has no public key for signatures with RSA from {MIN_RSA_BITS} bits, EC or EdDSA")
     return keys
+
+
+def _signing_key(given: Any) -> SigningKey | None:  # noqa: ANN401  # any JSON
+    """None: the key is for something else, weak or not understood. Such a key is ignored (RFC 7517, section 5)."""
+    with suppress(jwt.PyJWTError, ValueError, LookupError, TypeError, AttributeError):
+        algorithms = tuple(name for name in _ALGORITHMS[given["kty"]] if given.get("alg", name) == name)
+        verifies = given.get("use", "sig") == "sig" and "verify" in given.get("key_ops", ["verify"])
+        if algorithms and verifies and "d" not in given:
+            key = jwt.PyJWK(given).key
+            if given["kty"] != "RSA" or key.key_size >= MIN_RSA_BITS:
+                return SigningKey(given.get("kid"), algorithms, key)
+    return None
 
 
 class TokenCheck(NamedTuple):
@@ -54,7 +63,9 @@ class TokenCheck(NamedTuple):
         """Return the user of a valid token, and when it ends, in seconds since 1970. Raises LoginFailed."""
         try:
             claims = self._claims(token)
-            ends = float(claims["exp"]) + self.skew_s
+            if any(type(claims.get(name, 0)) not in (int, float) for name in ("exp", "iat", "nbf")):
+                raise LoginFailed("the claims `exp`, `iat` and `nbf` of the token must be numbers")
+            ends = float(claims["exp"])
         except jwt.MissingRequiredClaimError as error:
             raise LoginFailed(f"the token has no claim `{error.claim}`") from None
         except (jwt.PyJWTError, ValueError, TypeError, OverflowError, RecursionError) as error:
@@ -92,7 +103,7 @@ class TokenCheck(NamedTuple):
             token,
             key.key,
             key.algorithms,
-            options={"require": ["exp", self.subject_claim], "verify_aud": bool(self.audience)},
+            options={"require": ["exp", "iat", self.subject_claim], "verify_aud": bool(self.audience)},
             audience=self.audience or None,
             issuer=self.issuer,
             leeway=self.skew_s,

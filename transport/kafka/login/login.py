@@ -33,8 +33,13 @@ from .tokens import LoginFailed, check_acting, read_bearer, read_client_first, r
 
 _BEFORE_LOGIN = frozenset({API_VERSIONS, sasl_handshake.KEY, sasl_authenticate.KEY})
 _SCRAMS = {scram.mechanism: scram for scram in Scram}
+_BAD_TOKEN = b'{"status":"invalid_token"}'
 _FOR_EVER = float("inf")
 _LONGEST_MS = 2**40  # clients convert the lifetime of a session to nanoseconds in 64 bits
+
+
+class _BadToken(LoginFailed):
+    """The message of OAUTHBEARER is valid, but its token is not."""
 
 
 class _Proven(NamedTuple):
@@ -71,6 +76,7 @@ class Login:
         self._mechanism = ""
         self._exchanging = False  # a SaslHandshake has begun an exchange
         self._scram: ScramExchange | None = None  # None unless the second message of SCRAM is next
+        self._bad_token = ""  # why a token was refused, while its client has yet to confirm the challenge
         self._check: asyncio.Future[bool] | None = None  # of a password
         self._user: tuple[str, int] | None = None  # its key in `Logins.of_users`
         self._deadline = self._state.scheduler.call_later(self._settings.login_ms / 1000, self._too_late)
@@ -142,6 +148,8 @@ class Login:
     def lost(self) -> None:
         """Note the end of the transport. The requests of a known client go on."""
         self._deadline.cancel()
+        if self._bad_token:
+            self.report("login", f"{self._mechanism}: {self._bad_token}")
         self._follow(None)
         if self._check is not None or not self._known:
             self._over = True
@@ -197,6 +205,8 @@ class Login:
             self._refuse(cause := "the client has sent SaslAuthenticate without a SaslHandshake")
             return response(ErrorCode.ILLEGAL_SASL_STATE, cause)
         try:
+            if self._bad_token:
+                raise LoginFailed(self._bad_token)
             if self._mechanism in _SCRAMS and self._scram is None:
                 first = read_client_first(token)
                 credential = self._credential(first.user, _SCRAMS[self._mechanism])
@@ -208,6 +218,9 @@ class Login:
             if self._known and proven.created != (self._user and self._user[1]):
                 raise wrong_credentials("the user was deleted", proven.user)
         except LoginFailed as failure:
+            if isinstance(failure, _BadToken):  # RFC 7628, section 3.2.2
+                self._bad_token = failure.cause
+                return response(error_message=None, auth_bytes=_BAD_TOKEN)
             self.report("login", f"{self._mechanism}: {failure.cause}", failure.user)
             self._state.scheduler.call_later(self._settings.failure_delay_ms / 1000, lambda: self._wake(context))
             await context.answer(object)
@@ -227,7 +240,10 @@ class Login:
             return await self._plain(*read_plain(token), context)
         assert self._settings.tokens is not None, "a listener with OAUTHBEARER has keys"
         acting, bearer = read_bearer(token)
-        user, ends = self._settings.tokens.user_of(bearer)
+        try:
+            user, ends = self._settings.tokens.user_of(bearer)
+        except LoginFailed as failure:
+            raise _BadToken(failure.cause) from None
         check_acting(acting, user)
         return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, ends * 1000 - wall_ns() / 1e6))))
 

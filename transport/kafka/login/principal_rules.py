@@ -3,7 +3,7 @@
     RULE:^CN=(.*?),OU=services.*$/$1/L, DEFAULT
 
 The first rule whose pattern matches the whole subject gives the name, with L or U in lower or upper case. DEFAULT gives
-the subject itself.
+the subject itself. As in Kafka, the replacement is put in for each match that a search in the subject finds.
 """
 
 from __future__ import annotations
@@ -11,13 +11,15 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
+from .java_pattern import compile_java
+
 _RULE = re.compile(r"\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|\Z)")
-_REFERENCE = re.compile(r"\\(.)|\$([0-9])")
+_PART = re.compile(r"\\(.)|\$([0-9]+)|\$\{(\w+)\}|([^$])|\$")
 
 
 class _Rule(NamedTuple):
     pattern: re.Pattern[str]
-    replacement: str
+    replacement: list[str | int]  # texts, and numbers of groups
     case: str
 
 
@@ -31,27 +33,45 @@ class PrincipalRules:
             found = _RULE.match(text, position)
             if found is None:
                 raise ValueError(f"expected DEFAULT or RULE:PATTERN/REPLACEMENT/, found {text[position:][:60]!r}")
-            pattern, replacement, case = ("(?s).*", "$0", "") if found[1] is None else found.groups()
+            source, replacement, case = ("(?s).*", "$0", "") if found[1] is None else found.groups()
             try:
-                self._rules.append(_Rule(re.compile(pattern), replacement, case))
-            except (re.error, OverflowError, RecursionError) as error:
-                raise ValueError(f"{pattern[:60]!r} is not a regular expression ({error})") from None
+                pattern = compile_java(source)
+            except ValueError as error:
+                raise ValueError(f"{source[:60]!r} is not a regular expression that can be used ({error})") from None
+            self._rules.append(_Rule(pattern, _parts(replacement, pattern), case))
             position = found.end()
 
     def name_of(self, subject: str) -> str | None:
         """Return the user name for a subject, or None if no rule matches it."""
-        for pattern, replacement, case in self._rules:
-            if found := pattern.fullmatch(subject):
-                name = _expanded(replacement, found)
-                return name.lower() if case == "L" else name.upper() if case == "U" else name
+        for rule in self._rules:
+            if rule.pattern.fullmatch(subject):
+                name = _replaced(rule, subject)
+                return name.lower() if rule.case == "L" else name.upper() if rule.case == "U" else name
         return None
 
 
-def _expanded(replacement: str, found: re.Match[str]) -> str:
-    def text_of(reference: re.Match[str]) -> str:
-        if reference[1] is not None:
-            return reference[1]
-        group = int(reference[2])
-        return reference[0] if group > found.re.groups else found[group] or ""
+def _parts(replacement: str, pattern: re.Pattern[str]) -> list[str | int]:
+    """A number takes as many digits as still name a group. Kafka keeps a number without a group as text."""
+    parts: list[str | int] = []
+    for found in _PART.finditer(replacement):
+        escaped, digits, name, plain = found.groups()
+        if digits and int(digits[0]) <= pattern.groups:
+            length = max(count for count in range(1, len(digits) + 1) if int(digits[:count]) <= pattern.groups)
+            parts += [int(digits[:length]), digits[length:]]
+        elif name in pattern.groupindex:
+            parts.append(pattern.groupindex[name])
+        elif escaped or plain or (digits and pattern.groups):
+            parts.append(escaped or found[0])
+        else:
+            raise ValueError(f"{found[0][:60]!r} in the replacement {replacement[:60]!r} names no group")
+    return parts
 
-    return _REFERENCE.sub(text_of, replacement)
+
+def _replaced(rule: _Rule, subject: str) -> str:
+    """Java's `replaceAll`. Unlike `re.sub`, it moves on by one character after an empty match."""
+    name, copied, position = "", 0, 0
+    while position <= len(subject) and (found := rule.pattern.search(subject, position)):
+        name += subject[copied : found.start()]
+        name += "".join(part if isinstance(part, str) else found[part] or "" for part in rule.replacement)
+        copied, position = found.end(), found.end() + (not found[0])
+    return name + subject[copied:]

@@ -8,8 +8,10 @@ from random import Random
 
 import pytest
 from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
+from jwt.algorithms import RSAAlgorithm
 
 from barnabas.cluster.config.jaas import plain_users
 from barnabas.transport.changing_files import Reloaded, UnusableFile
@@ -110,7 +112,7 @@ def test_damaged_files_and_rules_get_clear_errors(tmp_path, authority, seed):
             signing_keys(text.decode("latin-1"), "F")
     for text in mutations(JAAS.encode(), seed):
         with suppress(ValueError):
-            plain_users(text.decode("latin-1"))
+            plain_users(text.decode("latin-1"), "OUTSIDE")
     for text in mutations(rb"RULE:^CN=(.*?),O=(a|\/)$/$1@$2/L, DEFAULT", seed):
         with suppress(ValueError):
             PrincipalRules(text.decode("latin-1")).name_of("CN=x,O=a")
@@ -147,5 +149,92 @@ def test_the_first_rule_that_matches_the_whole_subject_gives_the_name(subject, n
 
 
 def test_jaas_gives_the_plain_users_of_the_broker():
-    assert plain_users(JAAS) == {"alice": 'a;b//c"d', "bob": "b", "carol": "c"}
-    assert plain_users('org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b";') == {"a": "b"}
+    assert plain_users(JAAS, "A") == {"alice": 'a;b//c"d', "bob": "b", "carol": "c"}
+    assert plain_users('org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b";', "A") == {
+        "a": "b"
+    }
+
+
+def section(options, name="KafkaServer"):
+    return f"{name} {{ org.apache.kafka.common.security.plain.PlainLoginModule {options} }};"
+
+
+@pytest.mark.parametrize(
+    ("options", "password"),
+    [
+        (r'required user_a="\101\7\477\0\8\a\b\f\v\q\u0041";', "A\a'7\08\a\b\f\vqu0041"),
+        ('required user_a="a\\\nb";', "a\nb"),
+        ('required user_a="${x";', "${x"),
+        ('required user_a="${{x}}";', "${{x}}"),
+        ("REQUIRED user_a=b-c_d$e;", "b-c_d$e"),
+        ("optional user_a=b\xa0c;", "b\xa0c"),
+        ('required user_a="x" user_a="y";', "y"),
+        ("required user_a=b; org.apache.kafka.common.security.plain.PlainLoginModule required user_a=c;", "b"),
+    ],
+)
+def test_jaas_gives_the_password_that_java_17_gives(options, password):
+    assert plain_users(section(options), "A") == {"a": password}
+
+
+@pytest.mark.parametrize(
+    "options",
+    ['required user_a="${hunter.two}";', "required user_a=b/hunter\n;", "wrong user_a=b;", 'required user_a="b\rc";'],
+)
+def test_jaas_refuses_what_java_reads_in_another_way(options):
+    with pytest.raises(ValueError, match=r"^(?!.*hunter)"):
+        plain_users(section(options), "A")
+
+
+def test_a_listener_gets_only_the_users_of_its_section():
+    text = section("required user_in=a;", "inside.KafkaServer") + section("required user_all=b;")
+    assert (plain_users(text, "INSIDE"), plain_users(text, "OUTSIDE")) == ({"in": "a"}, {"all": "b"})
+    with pytest.raises(ValueError, match="expected a PlainLoginModule"):
+        plain_users(text + "outside.KafkaServer { Other required; };", "OUTSIDE")
+
+
+@pytest.mark.parametrize(
+    ("rule", "subject", "name"),
+    [
+        (r"CN=(\w+).*/$1/", "CN=Jürgen", "J"),
+        (r"CN=([\w-.]+)/$1/", "CN=a-b.c", "a-b.c"),
+        (r"CN=(\p{L}+)/$1/", "CN=Jürgen", "Jürgen"),
+        ("CN=(?<n>.*)/${n}/", "CN=a", "a"),
+        (r"\QCN=a.\E(.*)/$1/", "CN=a.b", "b"),
+        ("(?i)cn=(ü)/$1/", "CN=Ü", None),
+        ("(?i)cn=(a)/$1/", "CN=A", "A"),
+        ("CN=(.*?)/$1x/", "CN=ab", "xab"),
+        ("(.*)/$1@x/", "CN=a", "CN=a@x@x"),
+        ("CN=(.*)/$10/", "CN=a", "a0"),
+        ("CN=(.*)/$2/", "CN=a", "$2"),
+        ("CN=(.*)/$01/", "CN=a", "a"),
+        (r"CN=(.*)/\$1/", "CN=a", "$1"),
+        ("CN=(.*)/$1/", "CN=a\u2028b", None),
+        ("CN=(.*)$/$1/", "CN=a\x85", None),
+        ("CN=(.*)/$1/U", "CN=ß", "SS"),
+        ("CN=(.*?),OU=.*?/$1/", "CN=a,OU=b", "ab"),
+        ("CN=(a)(b)?/$1$2/", "CN=a", "a"),
+        ("CN=(a)(b)/$12$21/", "CN=ab", "a2b1"),
+        (r"CN=(\d+)/$1/", "CN=\u0663", None),
+        (r"CN=(\s)/x/", "CN=\xa0", None),
+    ],
+)
+def test_a_rule_gives_the_name_that_kafka_4_4_gives(rule, subject, name):
+    assert PrincipalRules(f"RULE:{rule}").name_of(subject) == name
+
+
+@pytest.mark.parametrize(
+    "rule", ["[a-z&&[^x]]/x/", "[[:alpha:]]/x/", "a{,2}/x/", r"a\b/x/", "(?P<n>a)/x/", "(?x)a/x/", "(a)/a$/", "a/$1/"]
+)
+def test_a_rule_that_would_mean_something_else_than_in_java_is_refused(rule):
+    with pytest.raises(ValueError, match=r"not supported|names no group"):
+        PrincipalRules(f"RULE:{rule}")
+
+
+def test_a_key_that_cannot_check_signatures_is_ignored(tmp_path):
+    [good] = json.loads(Path(TokenIssuer(tmp_path).jwks).read_text())["keys"]
+    short = RSAAlgorithm.to_jwk(rsa.generate_private_key(65537, 1024).public_key(), as_dict=True)
+    exchange = {"kty": "OKP", "crv": "X25519", "x": "A" * 43}
+    others = [exchange, short, good | {"key_ops": ["encrypt"]}, good | {"crv": "new"}, {"kty": "EC"}, {}, 7]
+    assert [key.id for key in signing_keys(json.dumps({"keys": [*others, good]}), "F")] == ["one"]
+    with pytest.raises(UnusableFile, match="has no public key"):
+        signing_keys(json.dumps({"keys": others}), "F")

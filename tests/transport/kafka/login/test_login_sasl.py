@@ -348,7 +348,7 @@ def bearer(issuer):
 def test_a_token_gives_the_principal_and_the_end_of_the_session(tmp_path):
     issuer = TokenIssuer(tmp_path)
     with bearer(issuer) as place, place.client() as client:
-        assert 3_000_000 < log_in(client, "OAUTHBEARER", "", issuer.token("eve")).session_lifetime_ms <= 3_630_000
+        assert 3_000_000 < log_in(client, "OAUTHBEARER", "", issuer.token("eve")).session_lifetime_ms <= 3_600_000
         assert writes(client)
         assert principals(place) == ["User:eve"]
 
@@ -359,6 +359,8 @@ def test_a_bad_token_is_refused_with_its_cause(tmp_path):
     causes = {
         issuer.token(exp=now - 60): "has expired",
         issuer.token(nbf=now + 600): "not valid yet",
+        issuer.token(iat=None): "no claim `iat`",
+        issuer.token(exp=str(now + 600)): "must be numbers",
         issuer.token(exp=None): "no claim `exp`",
         issuer.token(exp=10**400): "not a valid JWT",
         issuer.token(sub=None): "no claim `sub`",
