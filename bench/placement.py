@@ -1,5 +1,5 @@
 """Compares two ways to place replicas when brokers are added or removed: the hash ring, and Kafka's round robin. It
-prints the table of docs/performance.md.
+prints the table of docs/internals/performance.md.
 
     python -m barnabas.bench.placement         prints the table of that page
 

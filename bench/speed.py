@@ -1,5 +1,5 @@
-"""Measures all figures in the table of `docs/performance.md`: the throughput and latency of one producer and one
-consumer process.
+"""Measures all figures in the table of `docs/internals/performance.md`: the throughput and latency of one producer and
+one consumer process.
 
 Each line of the table uses a new cluster: three brokers as processes, three replicas, acks=all. Latency is measured at
 half of the throughput of `send`, and the output names this rate. Each line is printed as soon as it is measured.

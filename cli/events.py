@@ -24,7 +24,7 @@ def register(commands: Commands) -> None:
             barnabas events --follow --since 10m    the last ten minutes, and new events
             barnabas events --node 2 --json         one node, one JSON object per line
         """,
-        notes="docs/events.md describes every event with its fields.",
+        notes="docs/reference/events.md describes every event with its fields.",
     )
     events.add_argument("--follow", "-f", action="store_true", help="continue with new events, until Ctrl-C")
     events.add_argument("--json", action="store_true", help="print one JSON object per line")

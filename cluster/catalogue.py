@@ -1,4 +1,4 @@
-"""Generates the page that describes all events: `python -m barnabas.cluster.catalogue > docs/events.md`.
+"""Generates the page that describes all events: `python -m barnabas.cluster.catalogue > docs/reference/events.md`.
 
 Names, fields and sentences come from the event classes in `actors/events/`. A test compares the stored page with
 them, so the page agrees with what the nodes write. The causes are examples.
@@ -19,7 +19,7 @@ from .directory.event_file import LIMIT_BYTES, happened
 PREFACE = """\
 # Events
 
-<!-- Generated: python -m barnabas.cluster.catalogue > docs/events.md -->
+<!-- Generated: python -m barnabas.cluster.catalogue > docs/reference/events.md -->
 
 Nodes write an event, with its cause, for each change of state. Each node has a file `DATA/node-ID/events.jsonl` with
 one JSON object per line. `barnabas events` shows the events of all nodes in the order of their times.

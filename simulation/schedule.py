@@ -12,8 +12,8 @@ Other random choices still come from the seed, such as the delay of each message
 power failure. They use separate random numbers. So the same code replays a schedule exactly. Changed code gets the same
 faults at the same times, on a similar network.
 
-`tests/schedules` contains shortened schedules of runs that once violated an invariant. `docs/simulation.md` explains
-what a replay proves.
+`tests/schedules` contains shortened schedules of runs that once violated an invariant. `docs/internals/simulation.md`
+explains what a replay proves.
 """
 
 from __future__ import annotations

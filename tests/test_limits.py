@@ -1,8 +1,8 @@
 """Finds the limits in the source: constants with MAX, MOST, LONGEST or LIMIT in their names.
 
-Each has its reason beside it. A limit whose number appears in a sentence for users is also in docs/limits.md, where a
-row names it as the title of a link: `[100 MiB](../storage/limits.py "MAX_BATCH")`. Each row has a test with the
-decorator `at_limit`.
+Each has its reason beside it. A limit whose number appears in a sentence for users is also in docs/reference/limits.md,
+where a row names it as the title of a link: `[100 MiB](../../storage/limits.py "MAX_BATCH")`. Each row has a test with
+the decorator `at_limit`.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from barnabas.transport.kafka.limits import Limits
 from support.limits import at_limit
 
 ROOT = Path(__file__).resolve().parents[1]
-PAGE = (ROOT / "docs" / "limits.md").read_text()
-LINK = re.compile(r'\[([\d,]+) ?(\w*)\]\(\.\./(\S+) "([\w.]+)"\)')
+PAGE = (ROOT / "docs" / "reference" / "limits.md").read_text()
+LINK = re.compile(r'\[([\d,]+) ?(\w*)\]\(\.\./\.\./(\S+) "([\w.]+)"\)')
 ROWS = LINK.findall(PAGE)
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "ms": 1, "s": 1000, "min": 60_000}
 SOURCES = {

@@ -45,6 +45,12 @@ def test_links_lead_somewhere(page: Path) -> None:
     assert broken == []
 
 
+def test_the_index_lists_every_page() -> None:
+    docs = ROOT / "docs"
+    listed = re.findall(r"^\| \[[^]]+\]\(([^)]+)\) \|", (docs / "index.md").read_text("utf-8"), re.MULTILINE)
+    assert sorted(["index.md", *listed]) == sorted(page.relative_to(docs).as_posix() for page in docs.rglob("*.md"))
+
+
 def test_a_broken_link_would_be_found(tmp_path: Path) -> None:
     page = tmp_path / "page.md"
     page.write_text("# One title\n\n## Two: `it`, again\n\n## One title\n\n```sh\n# no title\n```\n")
@@ -57,7 +63,7 @@ def test_a_broken_link_would_be_found(tmp_path: Path) -> None:
 
 
 def test_the_reference_is_current_and_has_every_public_member() -> None:
-    page = (ROOT / "docs" / "reference.md").read_text("utf-8")
+    page = (ROOT / "docs" / "reference" / "python-api.md").read_text("utf-8")
     assert page == runpy.run_path(str(ROOT / "tools" / "reference.py"))["page"](), "run python tools/reference.py"
     members = {f"{kind.__name__}.{name}" for kind in (Admin, Cluster) for name in dir(kind) if name[0] != "_"}
     assert set(re.findall(r"^### (.+)$", page, re.MULTILINE)) == members

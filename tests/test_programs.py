@@ -1,4 +1,5 @@
-"""Every program in docs/python.md runs and prints what the page says, and the tests in docs/testing.md pass.
+"""Every program in docs/guides/python.md runs and prints what the page says, and the tests in docs/guides/testing.md
+pass.
 
 The programs of the first page run in order with one cluster, in this process. Those of the second page are test files
 with their own clusters, and run with pytest. Types are checked if mypy is installed.
@@ -22,7 +23,7 @@ from barnabas.client.errors import BarnabasError
 from support.recipes import HARD_TESTS, Recipe, recipes, run, run_tests
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"
-PAGE, TESTING = DOCS / "python.md", DOCS / "testing.md"
+PAGE, TESTING = DOCS / "guides" / "python.md", DOCS / "guides" / "testing.md"
 PROGRAMS = recipes(PAGE)
 
 

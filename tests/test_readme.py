@@ -44,7 +44,7 @@ def test_the_lines_for_a_project_are_those_of_the_page_and_name_our_python() -> 
     lines = [
         line.partition("  #")[0].strip() for line in [block for block in BLOCKS if block.installs][-1].code.splitlines()
     ]
-    assert set(lines) <= set((ROOT / "docs" / "testing.md").read_text("utf-8").splitlines())
+    assert set(lines) <= set((ROOT / "docs" / "guides" / "testing.md").read_text("utf-8").splitlines())
     least = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["requires-python"].removeprefix(">=")
     assert [f"; python_version >= '{least}'" in line for line in lines] == [True, True, False]
 
@@ -79,6 +79,6 @@ def rows(text: str) -> list[tuple[str, ...]]:
     "row", rows(README.partition("## Figures")[2].partition("\n## ")[0])[2:], ids=lambda row: row[0]
 )
 def test_a_figure_is_the_one_that_was_measured(row: tuple[str, ...]) -> None:
-    page = (ROOT / "docs" / "performance.md").read_text("utf-8")
+    page = (ROOT / "docs" / "internals" / "performance.md").read_text("utf-8")
     [cells] = [found[1:] for found in rows(page) if found[0] == row[0]]
-    assert row[1] in cells, "the README and docs/performance.md name the same figures"
+    assert row[1] in cells, "the README and docs/internals/performance.md name the same figures"

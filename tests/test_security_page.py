@@ -1,4 +1,4 @@
-"""The commands and programs in docs/security.md run, and print what the page says."""
+"""The commands and programs in docs/guides/security.md run, and print what the page says."""
 
 import re
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from support.recipes import recipes, run
 from support.transcripts import Home
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "security.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "guides" / "security.md"
 
 pytestmark = pytest.mark.long
 

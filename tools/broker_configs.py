@@ -1,4 +1,4 @@
-"""Compares the table of broker configs with Apache Kafka, and writes `docs/broker-configs.md` from it.
+"""Compares the table of broker configs with Apache Kafka, and writes `docs/reference/broker-configs.md` from it.
 
 python tools/broker_configs.py           # compares with the recorded configs of Kafka, and writes the page
 python tools/broker_configs.py --record  # reads them from Kafka's jars first; needs Java 17 and Maven
@@ -17,7 +17,7 @@ from barnabas.actors.metadata.broker_config_table import TABLE, TOPIC_NAMES, Row
 from barnabas.bench.apache_kafka import VERSION, class_path
 from barnabas.cluster.config.broker_configs import LIKE_KAFKA_DEFAULTS
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "broker-configs.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference" / "broker-configs.md"
 RECORDED = Path(__file__).resolve().parent / "kafka_conformance" / "broker-configs.tsv"
 VERSIONS = (VERSION, "3.9.1", "2.8.2")  # the last releases of the older major versions have the removed names
 

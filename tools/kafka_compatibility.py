@@ -1,4 +1,5 @@
-"""Writes two tables into `docs/kafka-compatibility.md`: the supported APIs, and the known differences from Kafka.
+"""Writes two tables into `docs/concepts/kafka-compatibility.md`: the supported APIs, and the known differences from
+Kafka.
 
 python tools/kafka_compatibility.py          # writes the tables
 python tools/kafka_compatibility.py --check  # exit code 1 if the page has other tables
@@ -13,7 +14,7 @@ from textwrap import wrap
 
 from barnabas.transport.kafka.supported_apis import SERVED, SHOWN_FROM, SINCE_LEVEL, shown
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "kafka-compatibility.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "concepts" / "kafka-compatibility.md"
 DIFFERENCES = Path(__file__).resolve().parent / "kafka_conformance" / "differences.toml"
 
 NOTES = {
@@ -21,7 +22,7 @@ NOTES = {
     "Fetch": "every fetch is a full one: session id 0",
     "FindCoordinator": "groups and transactional ids",
     "WriteTxnMarkers": "only aborts, for administrators",
-    "UpdateFeatures": "changes only `barnabas.level`, the [cluster level](running.md#upgrade)",
+    "UpdateFeatures": "changes only `barnabas.level`, the [cluster level](../guides/running.md#upgrade)",
     "DescribeQuorum": "brokers are not among the observers; the listener of a voter is its native port",
     "AddRaftVoter": "takes the addresses from the running observer, and always waits for the commit",
     "DescribeGroups": "classic groups only, as in Kafka 4",

@@ -1,11 +1,12 @@
-"""Writes the tables at the end of docs/monitoring.md from the families of metrics: `python tools/metrics_page.py`."""
+"""Writes the tables at the end of docs/guides/monitoring.md from the families of metrics: `python
+tools/metrics_page.py`."""
 
 from pathlib import Path
 
 from barnabas.cluster.monitoring.families import SECTIONS
 from barnabas.cluster.monitoring.text import Family
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "monitoring.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "guides" / "monitoring.md"
 MARK = "<!-- The rest is generated: python tools/metrics_page.py -->\n"
 
 

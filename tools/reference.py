@@ -1,4 +1,4 @@
-"""Writes docs/reference.md from the signatures and docstrings of `Admin` and `Cluster`.
+"""Writes docs/reference/python-api.md from the signatures and docstrings of `Admin` and `Cluster`.
 
 Signatures come from the source text, so that the page is the same with every version of Python.
 """
@@ -10,12 +10,12 @@ from pathlib import Path
 
 from barnabas import Admin, Cluster
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference" / "python-api.md"
 WIDTH = 100
 INTRODUCTION = """# Reference
 
-The methods of [`Admin`](#admin) and [`Cluster`](#cluster); import both from `barnabas`. [Python](python.md) has
-examples and explains the errors, and [Testing](testing.md) shows clusters in tests.
+The methods of [`Admin`](#admin) and [`Cluster`](#cluster); import both from `barnabas`. [Python](../guides/python.md)
+has examples and explains the errors, and [Testing](../guides/testing.md) shows clusters in tests.
 
 <!-- Generated from the docstrings by tools/reference.py. -->"""
 

@@ -3,8 +3,8 @@
     sudo python tools/three_machines.py
 
 Each machine runs `barnabas container` with the variables of configs/examples/compose-cluster.yaml, and those that
-docs/containers.md adds for a secure cluster. A Kafka producer writes all the time. Links are cut and restored, two
-machines swap their addresses, and an empty machine with a new address replaces the one that founded the cluster. It
+docs/guides/containers.md adds for a secure cluster. A Kafka producer writes all the time. Links are cut and restored,
+two machines swap their addresses, and an empty machine with a new address replaces the one that founded the cluster. It
 needs Linux, root, util-linux and iproute2; otherwise the exit code is 2.
 """
 
@@ -47,7 +47,7 @@ class Failed(Exception):
 def variables(node: int) -> dict[str, str]:
     """Return the environment of a service of the compose file, with the page's changes for a secure cluster."""
     common, *services = re.split(r"(?m)^  kafka-\d:$", (ROOT / "configs/examples/compose-cluster.yaml").read_text())
-    [secure] = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/containers.md").read_text(), re.DOTALL)
+    [secure] = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/guides/containers.md").read_text(), re.DOTALL)
     return dict(re.findall(r"(?m)^ *([A-Z_]+): (\S+)", common + services[node - 1] + secure))
 
 

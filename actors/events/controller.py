@@ -1,7 +1,8 @@
 """The events that controllers write: what the cluster decided, in plain sentences.
 
 Each change of state emits exactly one event, with its cause. The dashboard, `explain`, the verdicts of `chaos` and the
-tests read these events; no actor does. docs/events.md is made from these classes, so their docstrings are for users.
+tests read these events; no actor does. docs/reference/events.md is made from these classes, so their docstrings are for
+users.
 """
 
 from __future__ import annotations

@@ -29,13 +29,13 @@ NEWEST_BYTES = 512 << 10
 
 
 class RecordedEvent(msgspec.Struct, frozen=True):
-    """One line of the file. `docs/events.md` lists the events and their fields."""
+    """One line of the file. `docs/reference/events.md` lists the events and their fields."""
 
     time: str  # the node's wall clock, UTC: 2026-03-01T12:00:00.123Z
     ms: int  # the same in milliseconds since 1970
     node: int
     actor: str  # "controller", "broker" or "groups"
-    event: str  # the name of the event class, as in `docs/events.md`
+    event: str  # the name of the event class, as in `docs/reference/events.md`
     fields: dict[str, object]
     sentence: str
     cause: str

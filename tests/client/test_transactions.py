@@ -22,7 +22,7 @@ from barnabas.client.errors import (
 from support.recipes import recipes, run
 
 NAMES = count()
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "transactions.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "transactions.md"
 
 
 @pytest.fixture(scope="module")

@@ -119,7 +119,7 @@ def command_names(parser: argparse.ArgumentParser) -> dict[str, dict[str, bool]]
 
 
 def event_names(page: str) -> dict[str, dict[str, str]]:
-    """Each event of docs/events.md with its fields and their types."""
+    """Each event of docs/reference/events.md with its fields and their types."""
     found = {}
     for section in re.split(r"^## ", page, flags=re.MULTILINE)[1:]:
         rows = re.findall(r"^\| `(\w+)` \| (\w+) \|$", section, re.MULTILINE)

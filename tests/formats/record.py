@@ -420,14 +420,14 @@ def _json(value: object, indent: str = "") -> str:
 
 def write_names(checkout: Path, target: Path) -> None:
     """Public names, and every command line that the docs, the help or a transcript shows."""
-    pages = [page.read_text("utf-8") for page in (checkout / "README.md", *(checkout / "docs").glob("*.md"))]
+    pages = [page.read_text("utf-8") for page in (checkout / "README.md", *(checkout / "docs").rglob("*.md"))]
     shown = [page.read_text("utf-8") for page in (checkout / "tests" / "cli").glob("transcripts/*.txt")]
     shown += [command.format_help() for command in commands(parser())]
     lines = {line for page in (*pages, *(f"```text\n{text}\n```" for text in shown)) for line in command_lines(page)}
     names = {
         "python": python_names(),
         "options": command_names(parser()),
-        "events": event_names((checkout / "docs" / "events.md").read_text("utf-8")),
+        "events": event_names(next((checkout / "docs").rglob("events.md")).read_text("utf-8")),
         "command_lines": sorted(lines),
     }
     write_json(target / "names.json", names)
@@ -436,8 +436,8 @@ def write_names(checkout: Path, target: Path) -> None:
 def copy_files(checkout: Path, target: Path) -> None:
     """The pages of programs, and all cluster files and scenarios."""
     for page in ("recipes.md", "python.md", "testing.md"):
-        if (checkout / "docs" / page).exists():
-            shutil.copy(checkout / "docs" / page, target)
+        for found in (checkout / "docs").rglob(page):  # its folder depends on the release
+            shutil.copy(found, target)
     shutil.copytree(checkout / "configs", target / "configs", dirs_exist_ok=True)
 
 

@@ -256,8 +256,8 @@ def test_options_are_kept(stored: Path) -> None:
 
 
 def test_events_and_their_fields_are_kept(stored: Path) -> None:
-    """docs/events.md has them all, which another test compares with the events."""
-    now = event_names((DOCS / "events.md").read_text("utf-8"))
+    """docs/reference/events.md has them all, which another test compares with the events."""
+    now = event_names((DOCS / "reference" / "events.md").read_text("utf-8"))
     assert missing(read(stored / "names.json")["events"], now) == []
 
 

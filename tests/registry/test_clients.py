@@ -111,7 +111,7 @@ def test_python_schema_registry_client_registers_checks_and_serializes(registry_
 
 @pytest.mark.long
 def test_the_first_example_prints_what_its_page_says(capsys):
-    first = recipes(Path(__file__).resolve().parents[2] / "docs" / "schema-registry.md")[0]
+    first = recipes(Path(__file__).resolve().parents[2] / "docs" / "guides" / "schema-registry.md")[0]
     run(first)
     assert capsys.readouterr().out == first.prints
 

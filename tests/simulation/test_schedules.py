@@ -1,8 +1,8 @@
 """Every stored schedule once broke a promise. The tests repeat it and check that no promise is broken now.
 
-Each schedule was shrunk on the code with the bug; `docs/simulation.md` describes this. To add one, put its file below
-`tests/schedules`. The tests run it to its end, including the recovery and the final checks, which the original run may
-not have reached.
+Each schedule was shrunk on the code with the bug; `docs/internals/simulation.md` describes this. To add one, put its
+file below `tests/schedules`. The tests run it to its end, including the recovery and the final checks, which the
+original run may not have reached.
 
 A schedule is useful only while it still reaches the same situation. So each one must also break the same promise again
 when its bug is put back.
@@ -26,7 +26,7 @@ CHANCES = 10
 LARGEST = 60_000
 """The largest size of a schedule in bytes. Nobody can read a larger one."""
 
-STORIES = (Path(__file__).parents[2] / "docs" / "simulation.md").read_text()
+STORIES = (Path(__file__).parents[2] / "docs" / "internals" / "simulation.md").read_text()
 
 
 @pytest.mark.parametrize("path", SCHEDULES, ids=lambda path: path.stem)
@@ -52,7 +52,7 @@ def test_it_breaks_the_same_promise_with_its_bug(path: Path) -> None:
             played = replace(schedule, swarm=replace(schedule.swarm, seed=chance))
             if replay(played, Options(converge_s=20)).broken == schedule.found:
                 return
-    pytest.fail(f"it leads nowhere any more: find {schedule.found} anew, as docs/simulation.md says")
+    pytest.fail(f"it leads nowhere any more: find {schedule.found} anew, as docs/internals/simulation.md says")
 
 
 @pytest.mark.parametrize("path", SCHEDULES, ids=lambda path: path.stem)

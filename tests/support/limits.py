@@ -1,4 +1,4 @@
-"""Declares a test as the test of a limit in docs/limits.md, and caps its memory."""
+"""Declares a test as the test of a limit in docs/reference/limits.md, and caps its memory."""
 
 from __future__ import annotations
 

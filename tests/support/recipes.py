@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 FENCED = re.compile(r"^```python\n(?P<code>.*?)^```\n(?:\n```text\n(?P<prints>.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 TITLE = re.compile(r"^## (.+)$", re.MULTILINE)
-HARD_TESTS = "Five hard tests"  # a section of docs/testing.md that has a long test of its own
+HARD_TESTS = "Five hard tests"  # a section of docs/guides/testing.md that has a long test of its own
 
 # An installation of a checkout has only the entry points that existed when it was made.
 PLUGIN_INSTALLED = bool(entry_points(group="pytest11", name="barnabas"))

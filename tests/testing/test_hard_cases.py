@@ -1,4 +1,5 @@
-"""The five hard tests of docs/testing.md pass, and each fails for the right reason when its remedy is taken out."""
+"""The five hard tests of docs/guides/testing.md pass, and each fails for the right reason when its remedy is taken
+out."""
 
 import re
 from pathlib import Path
@@ -10,7 +11,7 @@ from support.recipes import HARD_TESTS, PYTEST, recipes
 
 pytestmark = pytest.mark.long
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "testing.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "testing.md"
 # In the order of the page: the remedy, what replaces it, and the assertion that then fails.
 CASES = {
     "a_consumer_survives": ("commit(consumer, message, retries=30)", "pass", "b'before' == b'next'"),

@@ -17,7 +17,7 @@ from support.kafka_client import KafkaClient, batch
 from support.real_clusters import home
 from support.recipes import PYTEST, recipes
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "testing.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "testing.md"
 BARNABAS = str(Path(sys.executable).with_name("barnabas"))
 
 
@@ -34,7 +34,7 @@ def call(place, *words):
 
 
 def write_examples(place, conftest):
-    """Write the tests of docs/testing.md, and return their number."""
+    """Write the tests of docs/guides/testing.md, and return their number."""
     (place.directory / "conftest.py").write_text(conftest)
     for recipe in recipes(PAGE):
         (place.directory / recipe.code.partition("\n")[0].removeprefix("# ")).write_text(recipe.code)

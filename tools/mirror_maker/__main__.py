@@ -1,4 +1,4 @@
-"""Moves topics and groups to Apache Kafka and back with MirrorMaker 2, as docs/apache-kafka.md describes it.
+"""Moves topics and groups to Apache Kafka and back with MirrorMaker 2, as docs/guides/apache-kafka.md describes it.
 
     python tools/mirror_maker [--megabytes 1000] [--groups 20]
 
@@ -31,7 +31,7 @@ from barnabas.bench.kafka_clients import create_topic
 from barnabas.cli.common.arguments import positive
 from barnabas.cli.common.ending_signals import interrupt_on_ending_signals
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "apache-kafka.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "apache-kafka.md"
 MIRROR_MAKER = "4.3.0"
 PARTITIONS = 3
 VALUE_BYTES = 1_000

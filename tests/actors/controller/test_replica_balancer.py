@@ -13,7 +13,7 @@ from barnabas.actors.controller.placement import Candidate, place
 from barnabas.actors.controller.replica_balancer import extended, rebalanced
 from barnabas.bench.placement import by_ring, candidates, measure, most, row, share_moved, share_of
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "performance.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs" / "internals" / "performance.md"
 
 
 @pytest.mark.parametrize("brokers", [3, 4, 10, 100])
@@ -22,7 +22,7 @@ def test_ten_thousand_partitions_move_as_little_as_promised(brokers: int) -> Non
     assert max(figures.most, figures.added_most, figures.removed_most) <= 1.25
     assert figures.added <= 1.5 / (brokers + 1)
     assert figures.removed == figures.removed_own
-    assert row(figures) in PAGE.read_text(), f"docs/performance.md says something else than {row(figures)}"
+    assert row(figures) in PAGE.read_text(), f"docs/internals/performance.md says something else than {row(figures)}"
 
 
 def test_a_cluster_that_grows_one_by_one_and_shrinks_again_keeps_the_promise_at_every_step() -> None:

@@ -179,9 +179,9 @@ def unfenced(told: Iterable[RecordedEvent]) -> Iterator[RecordedEvent]:
 
 
 def test_the_page_of_events_is_up_to_date() -> None:
-    page = Path(__file__).parents[3] / "docs" / "events.md"
+    page = Path(__file__).parents[3] / "docs" / "reference" / "events.md"
     assert page.read_text() == catalogue.page(), (
-        "run `python -m barnabas.cluster.catalogue > docs/events.md`, and look at what it says of the new events"
+        "run `python -m barnabas.cluster.catalogue > docs/reference/events.md`, and read the new events"
     )
 
 

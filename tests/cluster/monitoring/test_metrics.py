@@ -249,8 +249,8 @@ def test_alerts_and_dashboard_use_metrics_that_exist_and_alerts_name_a_place_in_
     assert [
         name for name in used if name not in FAMILIES and re.sub("_(bucket|count)$", "", name) not in FAMILIES
     ] == []
-    titles = re.findall(r"^## (.*)$", (ROOT / "docs/troubleshooting.md").read_text("utf-8"), re.MULTILINE)
-    places = {f"docs/troubleshooting.md#{title.lower().replace(' ', '-')}" for title in titles}
+    titles = re.findall(r"^## (.*)$", (ROOT / "docs/guides/troubleshooting.md").read_text("utf-8"), re.MULTILINE)
+    places = {f"docs/guides/troubleshooting.md#{title.lower().replace(' ', '-')}" for title in titles}
     assert {rule["annotations"]["runbook"] for rule in group["rules"]} <= places
 
 
