@@ -8,14 +8,20 @@ The receiver compares epochs exactly. If the sender's epoch is older, the answer
 outdated. If it is newer, the answer is an UNKNOWN error: the receiver is outdated, and the sender should try again. No
 actor takes a leader epoch or a broker epoch from a message of another actor: only committed metadata raises them.
 
-This module keeps names of release 0.1.0 at their path. New code imports them from where they are defined.
+This module keeps the public classes of releases 0.1.0 and 0.2.0 at their path. New code imports them from where they
+are defined.
 """
 
 from ..errors import ErrorCode
-from .admin import LogDescription as LogPicture
-from .describe_cluster import BrokerDescription as BrokerPicture
-from .describe_cluster import Described
-from .describe_cluster import PartitionDescription as PartitionPicture
-from .describe_cluster import TopicDescription as TopicPicture
+from ..kernel import Message
+from .admin import LogDescription
+from .describe_cluster import BrokerDescription, Described, PartitionDescription, TopicDescription
+from .envelope import Partition
 
-__all__ = ["BrokerPicture", "Described", "ErrorCode", "LogPicture", "PartitionPicture", "TopicPicture"]
+BrokerPicture, LogPicture = BrokerDescription, LogDescription
+PartitionPicture, TopicPicture = PartitionDescription, TopicDescription
+
+__all__ = [
+    "BrokerDescription", "BrokerPicture", "Described", "ErrorCode", "LogDescription", "LogPicture", "Message",
+    "Partition", "PartitionDescription", "PartitionPicture", "TopicDescription", "TopicPicture",
+]  # fmt: skip

@@ -61,7 +61,7 @@ def methods(of: type) -> dict[str, dict[str, Any]]:
     found = {}
     for name, value in inspect.getmembers(of, inspect.isfunction):
         if not name.startswith("_") or name == "__init__":
-            returned = fields(_hints(value).get("return"))
+            returned = fields(hints(value).get("return"))
             found[name] = {"takes": _arguments(value), **({"returns": returned} if returned else {})}
     return found
 
@@ -86,12 +86,12 @@ def fields(hint: object, within: tuple[object, ...] = ()) -> dict[str, Any]:
         return found
     if issubclass(hint, enum.Enum):
         return {"one_of": list(hint.__members__)}
-    found |= {name: fields(inner, (*within, hint)) for name, inner in _hints(hint).items() if not name.startswith("_")}
+    found |= {name: fields(inner, (*within, hint)) for name, inner in hints(hint).items() if not name.startswith("_")}
     properties = inspect.getmembers(hint, lambda value: isinstance(value, property))
     return found | {name: {} for name, _ in properties if not name.startswith("_")}
 
 
-def _hints(of: object) -> dict[str, Any]:
+def hints(of: object) -> dict[str, Any]:
     try:
         return get_type_hints(of)
     except (NameError, TypeError):  # an annotation that is only for type checkers

@@ -1,10 +1,13 @@
 """Each class that a public method of a release takes, returns or raises is importable from its path in that release."""
 
 import inspect
+import json
 from importlib import import_module
-from typing import ClassVar, get_args, get_origin, get_type_hints
+from pathlib import Path
+from typing import get_type_hints
 
 import pytest
+from class_paths import collect
 
 from barnabas import client
 
@@ -74,15 +77,16 @@ def test_a_released_path_leads_to_the_class_of_today(paths):
             assert found.__name__ == RENAMED.get(name, name.replace("Picture", "Description"))
 
 
-def classes_in(hint, found):
-    """Collect the classes of Barnabas that an annotation names, and those of their public fields."""
-    if get_origin(hint) is ClassVar:
-        return
-    for inner in hint if isinstance(hint, list) else get_args(hint):
-        classes_in(inner, found)
-    if isinstance(hint, type) and hint.__module__.startswith("barnabas") and hint not in found:
-        found.add(hint)
-        classes_in([inner for name, inner in get_type_hints(hint).items() if not name.startswith("_")], found)
+@pytest.mark.parametrize("release", ["0.1.0", "0.2.0", "0.3.0"])
+def test_every_public_class_of_a_release_is_at_each_of_its_paths(release):
+    """`class_paths.py` has recorded the paths, with the code of each release."""
+    paths = json.loads(Path(__file__).with_name("released_paths.json").read_text())[release]
+    wanted = {(module, name) for module, names in paths.items() for name in names.split()}
+    found = {(module, name): getattr(import_module(module), name, None) for module, name in wanted}
+    assert sorted(path for path, value in found.items() if not isinstance(value, type)) == []
+    for (_, name), value in found.items():
+        assert value.__name__ == RENAMED.get(name, name.replace("Picture", "Description"))
+        assert value is getattr(client, value.__name__, value)
 
 
 @pytest.mark.parametrize("name", ["Admin", "AsyncAdmin", "AsyncConsumer", "AsyncProducer", "Consumer", "Producer"])
@@ -90,7 +94,7 @@ def test_the_client_package_exports_every_class_that_a_client_returns(name):
     found = set()
     for method_name, method in inspect.getmembers(getattr(client, name), inspect.isfunction):
         if not method_name.startswith("_"):
-            classes_in(get_type_hints(method).get("return"), found)
+            collect(get_type_hints(method).get("return"), found)
     assert found
     errors = import_module("barnabas.client.errors")
     assert [
