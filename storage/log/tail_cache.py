@@ -7,6 +7,9 @@ from bisect import bisect_left
 from ..disk.interface import Buffer
 from .cache_budget import CacheBudget
 
+BATCH_OVERHEAD = 280
+"""The memory that a cached batch needs beside its bytes: a view of them, two offsets, and places in three lists."""
+
 
 class TailCache:
     """The last batches of a log, up to a number of bytes. When the cache is full, it drops the older half. It
@@ -15,7 +18,7 @@ class TailCache:
 
     def __init__(self, max_bytes: int) -> None:
         self.max_bytes = max_bytes
-        self.budget = CacheBudget(max_bytes)  # the owner of several logs replaces it while the cache is empty
+        self.budget = CacheBudget()  # the owner of several logs replaces it while the cache is empty
         self.clear()
 
     def clear(self) -> None:
@@ -33,7 +36,10 @@ class TailCache:
         self._bytes += len(batch)
         if self._bytes > self.max_bytes:
             self._shrink(max(self.max_bytes // 2, len(batch) if len(batch) <= self.max_bytes else 0))
-        self.budget.resized(self, self._bytes)
+        self._report()
+
+    def _report(self) -> None:
+        self.budget.resized(self, self._bytes + BATCH_OVERHEAD * len(self._batches))
 
     def _shrink(self, keep: int) -> None:
         gone = 0
@@ -65,11 +71,11 @@ class TailCache:
         gone = bisect_left(self._bases, offset)
         self._bytes -= sum(map(len, self._batches[:gone]))
         del self._bases[:gone], self._lasts[:gone], self._batches[:gone]
-        self.budget.resized(self, self._bytes)
+        self._report()
 
     def truncate(self, end: int) -> None:
         """Drop the batches that reach `end` or beyond."""
         keep = bisect_left(self._lasts, end)
         self._bytes -= sum(map(len, self._batches[keep:]))
         del self._bases[keep:], self._lasts[keep:], self._batches[keep:]
-        self.budget.resized(self, self._bytes)
+        self._report()
