@@ -125,6 +125,7 @@ class Fetcher:
         self._backoff_until.pop(partition, None)
         self._refused.pop(partition, None)
         self._since.pop(partition, None)
+        self._synced.pop(partition, None)
         self._given_up.pop(partition, None)
         if self._listed.pop(partition, None) is not None:
             self._forgotten[partition] = None

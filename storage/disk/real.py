@@ -256,6 +256,7 @@ class RealDisk(FileReader):
                 if os.path.lexists(source):
                     os.rename(source, target)
                 if old in self._isolated:
+                    self._isolated.remove(old)
                     self._isolated.add(new)
                 self._overlay.move(old, new)
                 if self._flush is not None:

@@ -426,3 +426,12 @@ def test_a_leader_that_is_slow_again_and_again_is_given_more_time_until_it_answe
     scene.write(0, "a")
     assert scene.poll() is not None
     assert scene.ctx.timers[FetcherTimer(1)] - scene.ctx.now == 350
+
+
+def test_nothing_is_kept_of_a_removed_partition() -> None:
+    following = Following(0, 1)
+    following.open()
+    following.fetcher.remove(partition(0))
+    following.poll()
+    tables = {name: table for name, table in vars(following.fetcher).items() if isinstance(table, dict)}
+    assert [name for name, table in tables.items() if partition(0) in table] == []

@@ -644,3 +644,14 @@ def test_a_file_is_replaced_beside_the_temporary_files_of_a_killed_process(tmp_p
             disk.replace(name, name.encode())
         flush_now(disk)
     assert [(tmp_path / name).read_text() for name in "abc"] == ["a", "b", "c"]
+
+
+def test_nothing_is_kept_of_a_directory_that_was_renamed_and_deleted(tmp_path: Path) -> None:
+    disk = RealDisk(tmp_path)
+    disk.isolate("orders-0")
+    disk.append("orders-0/0.log", b"a")
+    disk.rename("orders-0", "orders-0.deleted")
+    assert disk._isolated == {"orders-0.deleted"}
+    disk.delete("orders-0.deleted")
+    disk.close()
+    assert not disk._isolated
