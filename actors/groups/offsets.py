@@ -1,8 +1,9 @@
 """Commits, fetches and deletes the offsets of a group.
 
 Commits are fenced: a member must name its current member epoch or generation. So a member that has lost its partitions
-without knowing it cannot change their offsets (KIP-345, KAFKA-14499). Other clients may change offsets only while the
-group has no members; simple consumers and tools that reset offsets do this.
+without knowing it cannot change their offsets (KIP-345, KAFKA-14499). An earlier member epoch is good for the
+partitions that the member has owned since then (KIP-1251). Other clients may change offsets only while the group has no
+members; simple consumers and tools that reset offsets do this.
 
 The commits of one sender count in the order in which they were sent. Otherwise a delayed copy in the network could set
 an offset back. The coordinator knows this order only during its leader epoch, so it refuses requests that name another
@@ -31,7 +32,7 @@ from ..messages.offsets import (
 from .classic_checks import mixed_member
 from .consumer_protocol import CONSUMER_PROTOCOL, subscribed_topics
 from .coordinator_result import CoordinatorResult, GroupRequestRefused
-from .records import ClassicValue, Entry, OffsetKey, OffsetValue
+from .records import ClassicValue, Entry, Member, OffsetKey, OffsetValue
 from .state import Group
 from .topics import Topics
 
@@ -140,7 +141,7 @@ def check_committer(group: Group, request: CommitOffsets) -> None:
 
 
 def _check_member(group: Group, request: CommitOffsets | FetchOffsets) -> None:
-    """Raise `GroupRequestRefused` if the sender is not a member with the current member epoch."""
+    """Raise `GroupRequestRefused` if the sender is not a member with a valid member epoch."""
     member = None if group.consumer is None else group.consumer.members.get(request.member)
     if member is None:
         reason = f"{request.member} is not a member of group {group.name}: join the group."
@@ -151,9 +152,15 @@ def _check_member(group: Group, request: CommitOffsets | FetchOffsets) -> None:
     elif isinstance(request, CommitOffsets) and request.classic_only:
         reason = f"{request.member} uses the consumer protocol, which needs version 9 of OffsetCommit."
         raise GroupRequestRefused(ErrorCode.UNSUPPORTED_VERSION, reason)
-    elif member.epoch != request.epoch:
+    elif member.epoch != request.epoch and not _commits_kept_partitions(member, request):
         reason = f"{request.member} is in member epoch {member.epoch} and not {request.epoch}."
         raise GroupRequestRefused(ErrorCode.STALE_MEMBER_EPOCH, reason)
+
+
+def _commits_kept_partitions(member: Member, request: CommitOffsets | FetchOffsets) -> bool:
+    if not isinstance(request, CommitOffsets) or not 0 < request.epoch < member.epoch:
+        return False
+    return all(member.has_owned(_partition(new.partition), request.epoch) for new in request.offsets)
 
 
 # --- Fetch ---

@@ -55,4 +55,5 @@ def reconcile(
         revoking=frozenset(),
         epoch=target_epoch,
         previous=confirmed if member.epoch != target_epoch else member.previous,
+        kept_since={at: epoch for at in kept if 0 < (epoch := member.assigned_at(at)) < target_epoch} or None,
     )

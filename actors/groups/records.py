@@ -159,6 +159,16 @@ class Member(msgspec.Struct, frozen=True):
     metadata: bytes
     classic: ClassicMembership | None = None  # None: the member uses the heartbeat protocol itself
     identity: tuple[str, str] | None = None  # see `GroupHeartbeat`; None also for a member without a pattern
+    kept_since: dict[Partition, int] | None = None  # the assignment epochs of partitions from earlier member epochs
+
+    def has_owned(self, partition: Partition, epoch: int) -> bool:
+        """Whether the member has owned the partition without a break since it was in this epoch (KIP-1251)."""
+        owns = partition in self.assigned or partition in self.revoking
+        return owns and self.assigned_at(partition) <= epoch <= self.epoch
+
+    def assigned_at(self, partition: Partition) -> int:
+        """Return the member epoch in which the member got one of its partitions."""
+        return (self.kept_since or {}).get(partition, self.epoch)
 
     @property
     def classic_protocols(self) -> list[str]:
@@ -186,6 +196,7 @@ class _StoredMember(msgspec.Struct, frozen=True, array_like=True):
     metadata: bytes
     classic: ClassicMembership | None = None
     identity: tuple[str, str] | None = None
+    kept_since: list[tuple[int, list[TopicPartitions]]] | None = None
 
 
 class ClassicMember(msgspec.Struct, frozen=True, array_like=True):
@@ -285,7 +296,12 @@ def _encode(value: Value | None) -> bytes | None:
         return None
     if isinstance(value, Member):
         fields = {name: getattr(value, name) for name in _FIELDS}
-        for optional in ("identity", "classic"):  # the last fields
+        if value.kept_since:
+            by_epoch: dict[int, list[Partition]] = {}
+            for partition, epoch in value.kept_since.items():
+                by_epoch.setdefault(epoch, []).append(partition)
+            fields["kept_since"] = [(epoch, grouped(by_epoch[epoch])) for epoch in sorted(by_epoch)]
+        for optional in ("kept_since", "identity", "classic"):  # the last fields
             if fields[optional] is not None:
                 break
             del fields[optional]
@@ -312,6 +328,8 @@ def _decode(record: Record) -> Entry:
         case MemberKey():
             stored = _MEMBERS.decode(data)
             fields = {name: getattr(stored, name) for name in _FIELDS}
+            if stored.kept_since:
+                fields["kept_since"] = {at: epoch for epoch, kept in stored.kept_since for at in partitions_of(kept)}
             return Entry(key, Member(**{**fields, **{name: partitions_of(fields[name]) for name in _SETS}}))
         case _:
             assert_never(key)

@@ -162,7 +162,9 @@ class TransactionalOffsets:
             member_of(live, request, request.member, request.instance)
             check_generation(live, request.epoch)
         else:
-            plain = CommitOffsets(request.id, group.name, -1, request.member, request.epoch, [], request.instance)
+            plain = CommitOffsets(
+                request.id, group.name, -1, request.member, request.epoch, request.offsets, request.instance
+            )
             check_committer(group, plain)
 
     def _give_up(self, producer: Producer, error: ErrorCode, reason: str, ctx: Context) -> None:

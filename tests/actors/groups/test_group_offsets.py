@@ -367,3 +367,28 @@ def test_a_commit_that_is_too_large_for_the_log_gets_the_error_for_commits() -> 
     scene = Scene()
     scene.refuses = ErrorCode.MESSAGE_TOO_LARGE
     assert scene.commit_offset(3).error is ErrorCode.INVALID_COMMIT_OFFSET_SIZE
+
+
+def test_an_earlier_epoch_commits_exactly_the_partitions_that_were_kept_since() -> None:
+    scene = Scene()
+    member = scene.member("a", "orders")
+    owned_in = {member.epoch: set(member.owned)}
+    for number in range(6):
+        other = scene.member(f"b{number}", "orders")
+        for step in ("joined", "left"):
+            if step == "left":
+                other.beat(member_epoch=-1)
+            for _ in range(3):
+                member.beat()
+                if step == "joined":
+                    other.beat()
+            owned_in[member.epoch] = set(member.owned)
+            scene.begin()  # the next coordinator knows the same
+            scene.sleep(10)
+            for epoch in sorted(owned_in)[:-1]:
+                kept = set.intersection(*(owned for since, owned in owned_in.items() if since >= epoch))
+                assert 0 < len(kept) < ORDERS.partitions
+                for index in range(ORDERS.partitions):
+                    wanted = ErrorCode.NONE if (ORDERS.id, index) in kept else ErrorCode.STALE_MEMBER_EPOCH
+                    assert scene.commit_offset(1, index=index, member="a", epoch=epoch).error is wanted
+    assert len(owned_in) == 13

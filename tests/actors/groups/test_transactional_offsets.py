@@ -289,3 +289,12 @@ def test_the_end_of_the_largest_transaction_fits_into_a_batch(metadata):
     assert scene.add(2, producer=BOB, offsets=[last]) is ErrorCode.INVALID_COMMIT_OFFSET_SIZE
     scene.finish()
     assert len(scene.group().offsets) == most and len(scene.batches[-1][2]) < MAX_CHANGE_BYTES
+
+
+def test_an_earlier_epoch_adds_the_offset_of_a_kept_partition(scene):
+    member = scene.member("a", "orders")
+    earlier = member.epoch
+    scene.member("b", "pens")
+    member.beat()
+    assert member.epoch > earlier
+    assert scene.add(5, member="a", epoch=earlier) is NONE
