@@ -18,6 +18,8 @@ def pause(seconds: float) -> None:
         time.sleep(seconds)
         return
     watch = select.poll()
-    watch.register(out, 0)  # poll always reports errors, even without a requested event
-    if watch.poll(seconds * 1000):
-        raise BrokenPipeError
+    watch.register(out, select.POLLHUP)  # macOS watches nothing without a requested event
+    for _, events in watch.poll(seconds * 1000):
+        if events & (select.POLLHUP | select.POLLERR):
+            raise BrokenPipeError
+        time.sleep(seconds)  # macOS cannot watch devices, and says so at once
