@@ -43,6 +43,7 @@ from ..metadata.records import BrokersConfigured, ClusterDefaults, MetadataRecor
 from ..metadata.topic_configs import TopicConfigs
 from .admin_requests import NO_TOPIC, AdminRequestRefused, AdminResult, topic_named
 from .partition_elections import settle
+from .settings import USUAL_REPLICATION
 
 KAFKA_SEGMENT_BYTES = 1 << 20  # the smallest segment that Kafka accepts
 
@@ -108,8 +109,21 @@ def fixed_at_start(changes: Iterable[ConfigChange]) -> str | None:
     return None
 
 
+def grown_defaults(image: MetadataImage, file: ClusterDefaults, min_insync: int | None) -> ClusterDefaults:
+    """Return the defaults for the brokers that the cluster has now. A cluster file without a replication factor gives
+    one replica for each of its brokers, up to three, and more brokers may have joined since it was read.
+    """
+    if min_insync is None or file.replication >= USUAL_REPLICATION:
+        return file
+    replication = min(USUAL_REPLICATION, sum(not broker.draining for broker in image.brokers.values()))
+    if replication <= file.replication:
+        return file
+    configs = file.configs | {"min.insync.replicas": str(min(min_insync, replication))}
+    return ClusterDefaults(file.partitions, replication, configs)
+
+
 def follow_file(image: MetadataImage, file: ClusterDefaults) -> list[MetadataRecord]:
-    """Return the records to write when a controller with this cluster file becomes active."""
+    """Return the records to write so that the cluster has these defaults."""
     return [] if file == image.defaults else [file, *_after_lower_min_insync(image, file)]
 
 

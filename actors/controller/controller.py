@@ -50,7 +50,7 @@ from ..metadata.service import MetadataSource, describe, leadership
 from ..quorum.log import LogBase
 from .admin_dispatch import answer_admin_query, dispatch_admin_request, subject_of
 from .broker_sessions import BrokerSessions
-from .configs import follow_file
+from .configs import follow_file, grown_defaults
 from .creations import Creations
 from .isr_changes import alter
 from .level_changes import LevelChanges
@@ -286,6 +286,7 @@ class Controller(Actor):
             reply = replace(reply, probe=self.troubles.probing(ctx.now), troubles=[*self.troubles.present.values()])
         ctx.send(sender, reply)
         self._consider_level(ctx)
+        self._consider_defaults(ctx)
         if write is not None:
             self.write_queue.submit(write, ctx)
 
@@ -405,8 +406,7 @@ class Controller(Actor):
         self.periodic_tasks.next_due(ctx)
         cause = "it applied the first record of its epoch"
         ctx.emit(ControllerElected(controller=config.id, epoch=raft.epoch, offset=self.image.end, cause=cause))
-        if self.image.defaults != self._file_defaults:
-            self.write_queue.submit(WriteRequest(self._follow_file), ctx)
+        self._consider_defaults(ctx)
 
     def _on_leadership_lost(self, ctx: Context) -> None:
         """Drop everything that belongs to the epoch, including timers. Decisions that were not committed are void."""
@@ -428,9 +428,19 @@ class Controller(Actor):
         )
         ctx.emit(ControllerResigned(controller=self.config.id, epoch=epoch, dropped=dropped, cause=cause))
 
+    def _wanted_defaults(self) -> ClusterDefaults:
+        return grown_defaults(self.image, self._file_defaults, self.config.grown_min_insync)
+
+    def _consider_defaults(self, ctx: Context) -> None:
+        if self.active and self.image.defaults != self._wanted_defaults():
+            self.write_queue.submit(WriteRequest(self._follow_file, key=("defaults",)), ctx)
+
     def _follow_file(self, ctx: Context) -> ControllerResult:
+        wanted = self._wanted_defaults()
         cause = f"controller {self.config.id} became active, and its cluster file says so"
-        records = follow_file(self.image, self._file_defaults)
+        if wanted != self._file_defaults:
+            cause = "the cluster has more brokers than the file names, and the file sets no replication factor"
+        records = follow_file(self.image, wanted)
         if self.image.defaults is None:
             cause = "the cluster file of the first active controller says so"
             records = [*self.level_changes.of_new_cluster(self.config.first_level, ctx), *records]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+USUAL_REPLICATION = 3  # of topics, if nobody sets it and there are so many brokers
+
 
 class ControllerConfig(msgspec.Struct, frozen=True):
     """The configuration of a controller."""
@@ -16,6 +18,7 @@ class ControllerConfig(msgspec.Struct, frozen=True):
     default_partitions: int = 1
     default_replication: int = 1
     default_configs: dict[str, str] = {}
+    grown_min_insync: int | None = None  # the default when there are enough brokers; None: the defaults do not grow
     internal_configs: dict[str, str] = {}  # configs of internal topics, which replace those in `internal_topics`
     static_configs: dict[str, str] = {}  # the broker configs in the cluster file
     first_level: int = 1  # the cluster level of a new cluster

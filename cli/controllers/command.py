@@ -135,9 +135,8 @@ def run_add(arguments: argparse.Namespace) -> int:
         _done(arguments, admin, f"controller {number} votes")
     if formatted is not None and not arguments.json:
         replicas = existing(formatted.directory).config.replication
-        if replicas > formatted.config.replication:  # each node has computed this default at its start
+        if replicas > formatted.config.replication:
             print(f"`barnabas reassign replicate` gives topics {replicas} replicas")
-            print("new topics get as many by default when you have restarted the other nodes")
     return 0
 
 

@@ -12,6 +12,7 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from ...actors.controller.settings import USUAL_REPLICATION
 from ...storage.identity import FORMAT_OF_LEVEL
 from ...storage.limits import DEFAULT_MAP_BYTES, MAX_BATCH
 from .addresses import Endpoint, free_ports, parse_address
@@ -353,7 +354,7 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
     @property
     def replication(self) -> int:
         """The default replication factor of topics."""
-        return self.topic_defaults.replication or min(3, len(self.brokers))
+        return self.topic_defaults.replication or min(USUAL_REPLICATION, len(self.brokers))
 
     @property
     def min_insync(self) -> int:

@@ -202,6 +202,7 @@ def controller_config(formatted: FormattedCluster, node: NodeConfig) -> Controll
         default_partitions=config.topic_defaults.partitions,
         default_replication=config.replication,
         default_configs=default_topic_configs(config),
+        grown_min_insync=None if config.topic_defaults.replication else config.topic_defaults.min_insync,
         static_configs=static_configs(config),
         first_level=config.level,
         wanted_level=min(config.level, formatted.wanted_level),

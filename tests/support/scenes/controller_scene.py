@@ -18,15 +18,14 @@ ASKER = Address("@7/broker")
 class Scene:
     """One active controller and the brokers that talk to it."""
 
-    def __init__(self, *, manual: bool = False, snapshot_records: int = 20_000, lead: bool = True) -> None:
+    def __init__(self, *, manual: bool = False, snapshot_records: int = 20_000, lead: bool = True, **config) -> None:
         self.ctx = Recording("c1/controller")
         self.raft = OneVoter(manual=manual)
         self.config = ControllerConfig(
             1,
             "cluster",
-            default_partitions=3,
-            default_replication=3,
             snapshot_records=snapshot_records,
+            **{"default_partitions": 3, "default_replication": 3} | config,
         )
         self.controller = Controller(self.config, self.raft)
         self.controller.on_start(self.ctx)
