@@ -249,6 +249,7 @@ class Broker(Actor):
             0,
             Generation(0),
         )  # the number of this start, and the flush generation at which it is durable
+        self._caught_up = False
         self._serving = False  # the metadata is applied beyond this broker's own registration
 
     # --- State for other parts of the node ---
@@ -267,6 +268,20 @@ class Broker(Actor):
     def serving(self) -> bool:
         """Whether the metadata is applied beyond this process's registration. Before that, it may be outdated."""
         return self._serving
+
+    def catching_up(self) -> int:
+        """Return how many replicas are not in sync with their leaders yet since the start. Once there are none, the
+        result stays 0. Partitions without a leader do not count, because nothing can be copied for them.
+        """
+        if self._caught_up:
+            return 0
+        me = self.config.id
+        behind = sum(
+            state.leader != -1 and me in state.original and me not in (*state.isr, *state.offline)
+            for state in self.image.partitions.values()
+        )
+        self._caught_up = self._serving and not behind
+        return behind
 
     # --- Inputs ---
 
@@ -435,7 +450,7 @@ class Broker(Actor):
             case StrayLogsTimer():
                 self.replica_manager.remove_stray_logs(self.image, ctx)
             case StopTimer():
-                self.controlled_shutdown.finish(ctx)
+                self.controlled_shutdown.on_timer(ctx)
             case _:
                 self._adopt(self.metadata.on_timer(timer, ctx), ctx)
 

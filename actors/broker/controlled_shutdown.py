@@ -7,7 +7,8 @@ nothing. Then it stops in two steps, each with its own flush:
 2. Only now the recovery points are at the ends of the logs. The broker writes them, and the clean-shutdown file.
 
 The process ends when the second flush is done, and the next start need not read the logs again. If the controller does
-not give permission within `patience_ms`, the broker closes its logs without it.
+not give permission within `patience_ms`, the broker closes its logs without it. It does so too when its lease has
+ended: it then serves nothing, and probably no controller is left to answer.
 
 A process that has never registered has opened no logs and can prove nothing, because there may have been a power
 failure between it and the last registered process. So it changes no checkpoints, and leaves the clean-shutdown file as
@@ -30,7 +31,7 @@ COMPLETE = "controlled shutdown is complete"
 
 
 class StopTimer(Timer, frozen=True):
-    """The time for the controlled shutdown is over."""
+    """The time for the controlled shutdown, or the lease, may be over."""
 
 
 class ControlledShutdown:
@@ -44,6 +45,7 @@ class ControlledShutdown:
         self._replicas = logs
         self._on_failure = failed
         self._patience_ms = patience_ms
+        self._give_up_at = 0
         self._closed: Generation | None = None  # when everything in the logs is durable; None: they are in use
         self._marker_generation: Generation | None = (
             None  # when the clean-shutdown file is durable; None: not written yet
@@ -62,7 +64,16 @@ class ControlledShutdown:
         self._lifecycle.stop()
         ctx.disk.flush_lazy()  # start to flush now, so that closing the logs takes less time
         self._lifecycle.heartbeat(metadata_end, ctx)
-        ctx.set_timer(StopTimer(), self._patience_ms)
+        self._give_up_at = ctx.now + self._patience_ms
+        self.on_timer(ctx)
+
+    def on_timer(self, ctx: Context) -> None:
+        """Close the logs without permission, or wait for as long as that can help."""
+        left_ms = min(self._give_up_at, self._lifecycle.lease_until) - ctx.now
+        if left_ms > 0:
+            ctx.set_timer(StopTimer(), left_ms)
+        else:
+            self.finish(ctx)
 
     def maybe_finish(self, ctx: Context) -> None:
         """Close the logs if the controller has given permission."""

@@ -7,7 +7,9 @@ from ...transport.clock import now_and_wall
 
 
 def why_not_ready(node: Node) -> str:
-    """Return a sentence, or nothing if the node's controller knows a leader and its broker serves."""
+    """Return a sentence, or nothing if the node's controller knows a leader, and its broker serves and has caught up.
+    A rolling restart may then stop the next node.
+    """
     for actor in node.actors.values():
         if isinstance(actor, Controller) and actor.raft.leader < 0:
             return "the controller knows no leader of the controllers"
@@ -20,4 +22,6 @@ def why_not_ready(node: Node) -> str:
             return "the broker is fenced, or has not caught up with the metadata"
         if not lifecycle.holds_lease(now_and_wall()[0]):
             return "the broker has lost contact with the active controller"
+        if behind := actor.catching_up():
+            return f"the broker is still copying records since its start; replicas that are not in sync: {behind}"
     return ""
