@@ -4,6 +4,9 @@ The metadata log says who votes. The cluster file says what runs, and where. The
 a running node, and they read the log only if the file differs from that of the first start.
 """
 
+from collections.abc import Callable, Iterable
+
+from ...actors.quorum.voters import is_majority
 from ..config.settings import ClusterConfig
 from .layout import FormattedCluster
 
@@ -18,6 +21,13 @@ def logged_voters(config: ClusterConfig) -> dict[int, str]:
 def stored_voters(formatted: FormattedCluster) -> dict[int, str]:
     """Return the directory ids of the voters. Empty if this machine has joined, and has not learned them yet."""
     return ({} if formatted.as_founded else logged_voters(formatted.config)) or formatted.founders
+
+
+def majority_test(formatted: FormattedCluster) -> Callable[[Iterable[int]], bool]:
+    """Return a function that says whether some nodes are a majority of the voters, and so can elect a controller."""
+    voters = stored_voters(formatted)
+    voting = {node for node, directory in voters.items() if formatted.directories.get(node) == directory}
+    return lambda nodes: is_majority(voting.intersection(nodes), voters)
 
 
 def voter_advice(formatted: FormattedCluster) -> dict[int, str]:

@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal, Protocol
 
-from ...actors.quorum.voters import is_majority
 from ...client.errors import BarnabasError
 from ..config.settings import ClusterConfig
 from ..directory.layout import ClusterRefused, FormattedCluster
@@ -24,6 +23,7 @@ from ..directory.process_registry import (
     running_nodes,
     terminate,
 )
+from ..directory.stored_voters import majority_test
 from ..directory.temporary_directories import DirectoryRemover
 from ..faults.links.control import LinkControl
 from ..faults.links.cuts import Cuts
@@ -208,9 +208,8 @@ class ThreadBackend:
         self._starter.start(nodes, self.running())
 
     def stop(self, patience: float) -> None:
-        voters = [node.id for node in self._formatted.config.controllers]
         self._embedded.end(self._formatted.config.client_ids, patience)
-        self._embedded.end(self.alive(), patience, lambda left: is_majority(left, voters))
+        self._embedded.end(self.alive(), patience, majority_test(self._formatted))
 
     def close(self) -> None:
         self._embedded.kill_all()

@@ -19,11 +19,10 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
-from ...actors.quorum.voters import is_majority
 from ...transport.clock import monotonic
 from ..directory.formatting import never_used
 from ..directory.layout import LOG_FILE, ClusterRefused, FormattedCluster, PortsTaken
-from ..directory.stored_voters import stored_voters
+from ..directory.stored_voters import majority_test
 from ..node.reports import NodeReport
 
 PATIENCE = 30.0  # seconds without progress
@@ -53,9 +52,7 @@ class Started(NamedTuple):
 
 def can_serve(formatted: FormattedCluster, running: Collection[int]) -> bool:
     """Whether these nodes have a broker and a majority of the voters."""
-    voters = stored_voters(formatted)
-    voting = [node for node in running if formatted.directories.get(node) == voters.get(node)]
-    return is_majority(voting, voters) and any(node.id in running for node in formatted.config.brokers)
+    return majority_test(formatted)(running) and any(node.id in running for node in formatted.config.brokers)
 
 
 def start(

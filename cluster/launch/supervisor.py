@@ -14,7 +14,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
-from ...actors.quorum.voters import is_majority
 from ...storage.disk.reserved_space import release_for_start
 from ...transport.clock import monotonic
 from ..config.held_ports import HeldPorts
@@ -36,6 +35,7 @@ from ..directory.process_registry import (
     wait_gone,
 )
 from ..directory.securing import check_switch, secure_directories
+from ..directory.stored_voters import majority_test
 from ..node.registry_libraries import need_libraries
 from .startup import Launching
 
@@ -146,8 +146,10 @@ def stop_nodes(
 
 def can_elect(formatted: FormattedCluster | None) -> Callable[[Sequence[NodeProcess]], bool]:
     """Return a function that says whether the remaining nodes can elect a controller, and with it partition leaders."""
-    voters = [] if formatted is None else [node.id for node in formatted.config.controllers]
-    return lambda left: is_majority([process.node for process in left], voters)
+    if formatted is None:
+        return lambda left: False
+    has_majority = majority_test(formatted)
+    return lambda left: has_majority(process.node for process in left)
 
 
 def pids(processes: Collection[NodeProcess]) -> str:

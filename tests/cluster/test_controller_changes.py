@@ -19,7 +19,7 @@ from barnabas.cluster.config.loading import load
 from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.cluster.directory.discovery import existing
 from barnabas.cluster.directory.layout import ClusterRefused
-from barnabas.cluster.directory.stored_voters import voter_advice
+from barnabas.cluster.directory.stored_voters import majority_test, voter_advice
 from barnabas.cluster.launch.standalone_node import refuse_late_founder
 from support.real_clusters import eventually, home
 
@@ -88,6 +88,8 @@ def test_an_edited_file_adds_observers_and_only_calls_change_the_voters(tmp_path
             admin.add_controller(2)
     with threads(tmp_path) as cluster, cluster.admin() as admin:
         assert list(voters(cluster)) == [1]
+        elects = majority_test(cluster.formatted)
+        assert (elects([1]), elects([2, 3])) == (True, False), "the voters count, and not the cluster file"
         assert voter_advice(cluster.formatted)[3] == "controller 3 does not vote: run `barnabas controller add 3`"
         with pytest.raises(ClusterRefused, match="add --join"):
             refuse_late_founder(
