@@ -93,7 +93,9 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
         cluster = admin.describe_cluster(timeout=arguments.timeout)
         _check_metadata(cluster)
         unusable = _ask_brokers(admin, cluster, arguments.timeout)
-    _check_disks(cluster, unusable)
+        _check_disks(cluster, unusable)
+        if not cluster.topics:
+            _check_first_topic(admin, cluster, unusable, arguments.timeout)
     partitions = [partition for topic in cluster.topics for partition in topic.partitions]
     behind = sum(len(each.isr) < len(each.replicas) - len(each.adding) for each in partitions)
     serving = sum(not broker.fenced for broker in cluster.brokers)
@@ -128,6 +130,23 @@ def _check_metadata(cluster: "Described") -> None:
         if names:
             sentence = f"{lack} for {names[0]}" + (f" and {len(names) - 1} more" if names[1:] else "")
             raise Unhealthy("; ".join([sentence, *_troubles(cluster).values()]))
+
+
+def _check_first_topic(admin: "Admin", cluster: "Described", unusable: dict[int, str], timeout: float) -> None:
+    """Without topics, a cluster takes writes if a topic with the defaults could be created, and would take them."""
+    from ..client.errors import NotAuthorized
+
+    try:
+        defaults = {each.name: each.value for each in admin.describe_broker_configs(timeout=timeout)}
+        replicas, in_sync = int(defaults["default.replication.factor"]), int(defaults["min.insync.replicas"])
+    except NotAuthorized:
+        replicas = in_sync = len(cluster.brokers)  # as in `_least_in_sync`
+    able = sum(not each.fenced and each.broker not in unusable for each in cluster.brokers)
+    if len(cluster.brokers) < replicas:
+        raise Unhealthy(f"a new topic needs {replicas} brokers, and the cluster knows {len(cluster.brokers)}")
+    if able < min(in_sync, replicas):
+        sentence = f"a new topic needs {min(in_sync, replicas)} brokers for a write, and has {able}"
+        raise Unhealthy("; ".join([sentence, *unusable.values()]))
 
 
 def _least_in_sync(topic: "TopicDescription", partition: "PartitionDescription") -> int:

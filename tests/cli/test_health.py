@@ -65,6 +65,8 @@ class Answers:
         self.describe_cluster = lambda timeout: cluster
         self.usable_bytes = lambda broker, timeout: int(broker not in full)
         self.list_offsets = lambda partitions, timeout: {}
+        defaults = {"default.replication.factor": "3", **TWO}
+        self.describe_broker_configs = lambda timeout: [SimpleNamespace(name=n, value=v) for n, v in defaults.items()]
 
 
 @pytest.fixture(scope="module")
@@ -115,6 +117,30 @@ def test_health_names_a_disk_that_hangs(described, monkeypatch, capsys, isr, hun
     monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(Answers(cluster, (), hung)))
     assert main(["health"]) == line.startswith("unhealthy")
     assert line in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("known", "serving", "hung", "line"),
+    [
+        (1, 1, (), "unhealthy: a new topic needs 3 brokers, and the cluster knows 1"),
+        (3, 1, (), "unhealthy: a new topic needs 2 brokers for a write, and has 1"),
+        (3, 2, {2}, "unhealthy: a new topic needs 2 brokers for a write, and has 1; broker 2 does not flush"),
+        (3, 2, (), "healthy: 2 of 3 brokers serving"),
+    ],
+)
+def test_a_cluster_without_topics_is_healthy_if_a_new_one_would_take_writes(
+    described, monkeypatch, capsys, known, serving, hung, line
+):
+    brokers = [replace(each, fenced=each.broker > serving) for each in described.brokers[:known]]
+    answers = Answers(replace(described, brokers=brokers), (), hung)
+    monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(answers))
+    assert main(["health"]) == line.startswith("unhealthy")
+    assert capsys.readouterr().out.startswith(line)
+
+
+def test_a_new_cluster_of_one_node_is_healthy(ask):
+    with Cluster(brokers=1) as cluster:
+        assert ask(cluster, "health") == (0, "healthy: 1 of 1 broker serving, 0 partitions writable")
 
 
 def test_another_program_at_the_port_is_not_a_ready_node(tmp_path, ask):
