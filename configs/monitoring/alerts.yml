@@ -74,6 +74,12 @@ groups:
         annotations:
           summary: "Flushes at node {{ $labels.instance }} take more than a second."
           runbook: docs/guides/troubleshooting.md#a-disk-is-full-or-slow
+      - alert: BarnabasNodeInTrouble
+        expr: max by (node, kind) (barnabas_node_trouble_seconds) > 30
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node }} runs, but has not been able to work for {{ $value | humanizeDuration }}: {{ $labels.kind }}."
+          runbook: docs/guides/troubleshooting.md#a-node-is-in-trouble
       - alert: BarnabasFewDescriptors
         expr: process_open_fds{job="barnabas"} / process_max_fds > 0.8
         for: 1m

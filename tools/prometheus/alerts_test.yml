@@ -32,6 +32,8 @@ tests:
         values: 0+10x50
       - series: 'barnabas_flush_seconds_bucket{job="barnabas",instance="a",le="+Inf"}'
         values: 0+10x50
+      - series: 'barnabas_node_trouble_seconds{job="barnabas",instance="a",node="2",kind="disk"}'
+        values: _x20 5+60x29
       - series: 'process_open_fds{job="barnabas",instance="a"}'
         values: 100+0x19 900+0x30
       - series: 'process_max_fds{job="barnabas",instance="a"}'
@@ -63,6 +65,7 @@ tests:
           - {labels: '{alertname="BarnabasUncleanElection"}', value: 1}
           - {labels: '{alertname="BarnabasDiskAlmostFull"}', value: 1}
           - {labels: '{alertname="BarnabasSlowDisk"}', value: 1}
+          - {labels: '{alertname="BarnabasNodeInTrouble"}', value: 1}
           - {labels: '{alertname="BarnabasFewDescriptors"}', value: 1}
           - {labels: '{alertname="BarnabasBusyNode"}', value: 1}
           - {labels: '{alertname="BarnabasRefusedLogins"}', value: 1}
