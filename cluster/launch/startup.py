@@ -130,7 +130,7 @@ class _Startup:
         elif report.kind == "failed":
             if self._all_nodes and report.taken in self._formatted.free:
                 raise PortsTaken(_sentence(report.text))
-            self._fail(node, report.text)
+            self._fail(node, report.text + self._other_ports(report.taken))
         elif report.kind == "ended":
             self._ended.append(report)
             self.waiting.discard(node)
@@ -138,6 +138,13 @@ class _Startup:
                 how, log = report.text or "in good order", log_of(self._formatted, node)
                 self._fail(node, f"node {node} ended while it started ({how}): see {log}")
         return True
+
+    def _other_ports(self, taken: str) -> str:
+        """A port that `up` was once given stays with the data, also in a copy. Return how to give it another one."""
+        metrics = (node.metrics_endpoint for node in self._formatted.config.nodes)
+        if any(endpoint is not None and endpoint.plain == taken for endpoint in metrics):
+            return ". `barnabas up --metrics PORT` moves the metrics of all nodes"
+        return ""
 
     def _fail(self, node: int, why: str) -> None:
         self._failed[node] = _sentence(why)

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from barnabas import Admin, Cluster
 from barnabas.actors.broker.lifecycle import BrokerLifecycle
@@ -119,6 +120,14 @@ def test_the_first_start_is_all_or_nothing(tmp_path: Path) -> None:
     nodes = Played((1, NodeReport("failed", 2, BROKEN)), (1, serves(1)), (1, serves(3)))
     with pytest.raises(ClusterRefused, match=BROKEN):
         start(format_cluster(local(3, data=str(tmp_path))), nodes, clock=lambda: nodes.now)
+
+
+def test_a_taken_port_for_metrics_names_the_option_that_moves_it(tmp_path: Path) -> None:
+    config = local(1, data=str(tmp_path))
+    formatted = format_cluster(replace(config, nodes=(replace(config.nodes[0], metrics="127.0.0.1:9404"),)))
+    nodes = Played((1, NodeReport("failed", 1, "cannot listen", taken="127.0.0.1:9404")))
+    with pytest.raises(ClusterRefused, match=r"cannot listen\. `barnabas up --metrics PORT` moves"):
+        start(formatted, nodes, clock=lambda: nodes.now)
 
 
 # --- Real clusters ---
