@@ -1,6 +1,6 @@
 """Runs a secure cluster for a long time under churn, and shows whether its nodes grow.
 
-    python tools/soak [--minutes 45]
+    python tools/soak/soak.py [--minutes 45]
 
 Three brokers and a schema registry serve confluent-kafka over TLS, with logins, ACLs, quotas and metrics. One producer
 writes numbered records, and one consumer checks each of them (`ledger`). Meanwhile connections, topics, groups, users,
