@@ -19,6 +19,12 @@ from .one_topic import OneTopic, some_producers
 if TYPE_CHECKING:
     from ..swarm import Shape
 
+LAGS = (
+    {"min_compaction_lag_ms": 0},
+    {"min_compaction_lag_ms": 0, "max_compaction_lag_ms": 1000},
+    {"min_compaction_lag_ms": 1000},
+)
+
 
 class Set(Command, frozen=True):
     """Write a value for each of these keys. The keys in `deleted` get a tombstone instead."""
@@ -56,7 +62,7 @@ class CompactedTopicWorkload(OneTopic):
             "deletes": random.choice((0.0, 0.1, 0.4)),
             "segment_bytes": random.choice((500, 1500, 4000)),
             "delete_retention_ms": random.choice((0, 500, 3000)),
-            "min_compaction_lag_ms": random.choice((0, 0, 1000)),
+            **random.choice(LAGS),
             "dirty_ratio": random.choice((0.0, 0.3)),
             "retention_bytes": random.choice((-1, -1, 6000)),
         }
@@ -71,6 +77,7 @@ class CompactedTopicWorkload(OneTopic):
             "segment.bytes": str(settings["segment_bytes"]),
             "delete.retention.ms": str(settings["delete_retention_ms"]),
             "min.compaction.lag.ms": str(settings["min_compaction_lag_ms"]),
+            **({"max.compaction.lag.ms": str(lag)} if (lag := settings.get("max_compaction_lag_ms")) else {}),
             "min.cleanable.dirty.ratio": str(settings["dirty_ratio"]),
         }
 

@@ -415,9 +415,11 @@ class World:
             assert node is not None
             result: object = None
             failure: str | None = None
+            reader = host.disk.reader()
             try:
-                result = job.run(host.disk)
+                result = job.run(reader)
             except StorageError as error:
+                assert reader.missed is None, f"the job '{job.name}' needs {reader.missed} before it is flushed"
                 failure = str(error)
             self.note(f"job {host.name} {job.name} {failure}")
             self.input(host, lambda: node.job_done(job_id, result, failure, *self.times(host)))

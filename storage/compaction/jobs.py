@@ -197,8 +197,11 @@ class ReplayProducers(msgspec.Struct, frozen=True):
         """Yield the readable snapshots up to `limit`, the newest first."""
         for taken in sorted((taken for taken in self.snapshots if taken <= self.limit), reverse=True):
             path = snapshot_path(self.directory, taken)
+            size = reader.size(path)
+            if size is None and taken == self.limit:
+                continue  # jobs see it only after the next flush; no marker that is cleaned now comes after it
             with suppress(ValueError):
-                yield ProducerStates.decode(reader.read(path, 0, reader.size(path) or 0))
+                yield ProducerStates.decode(reader.read(path, 0, size or 0))
 
 
 class Rules(msgspec.Struct, frozen=True):

@@ -87,6 +87,31 @@ class MemoryHold:
         return bytes(memoryview(self._file.data)[offset : offset + length])
 
 
+class MemoryReader:
+    """The view of a job. As on a real disk, it has the new content of a replaced file only after the flush."""
+
+    def __init__(self, disk: MemoryDisk) -> None:
+        self._disk = disk
+        self.missed: str | None = None  # a file that it could not read, only because its first flush is still to come
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        if not self._disk._versions_of(path):
+            return self._disk.read(path, offset, length)
+        if self.size(path) is None:
+            self.missed = path
+        return self._disk.hold(path).read(offset, length)
+
+    def size(self, path: str) -> int | None:
+        file = self._disk._root.find(checked(path))
+        return len(file.data) if isinstance(file, File) else None
+
+    def list(self, directory: str) -> list[str]:
+        found = self._disk._root.find(checked_directory(directory))
+        if not isinstance(found, Directory):
+            return []
+        return [name for name in found.names() if name.rstrip("/") in found.entries]
+
+
 class MemoryDisk:
     """A `Flushable` disk in memory. A simulation may set these switches at any time. They survive restarts.
 
@@ -134,6 +159,10 @@ class MemoryDisk:
     @property
     def failed(self) -> str | None:
         return self._failed
+
+    def reader(self) -> MemoryReader:
+        """Return a reader for a job."""
+        return MemoryReader(self)
 
     def free(self) -> int:
         return max(0, (NO_LIMIT if self.full is None else self.full) - self._usage)

@@ -312,6 +312,16 @@ def test_a_log_that_begins_anew_is_not_in_sync_for_what_its_damaged_predecessor_
     cluster.until(back, 30_000)
 
 
+def test_a_segment_that_the_largest_lag_closes_is_cleaned_before_its_snapshot_is_flushed() -> None:
+    cluster = Compacting(segment_bytes="1000000", max_compaction_lag_ms="1000").begin()
+    cluster.world.flush_time = lambda host: 20_000
+    for _ in range(5):
+        cluster.fill(20)
+        cluster.run(2_000)
+    cluster.until(lambda: all(map(cluster.compacted, NODES)), 5_000)
+    assert not cluster.told(CompactionFailed)
+
+
 def test_a_disk_without_room_fails_a_cleaning_in_words() -> None:
     cluster = Compacting().begin()
     cluster.run(1_000)
