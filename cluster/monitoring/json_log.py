@@ -1,7 +1,5 @@
 """Writes the log and the events of a node to standard error, one JSON object in each line, for a log collector."""
 
-import sys
-from contextlib import suppress
 from typing import Literal
 
 import msgspec
@@ -10,6 +8,7 @@ from ...actors.events.controller import IsrChanged, PartitionLeaderChanged
 from ...actors.kernel import Event
 from ...transport.clock import wall_ns
 from ..directory.event_file import iso
+from .standard_error import StandardError
 
 Level = Literal["info", "warning", "error"]
 
@@ -40,6 +39,7 @@ class JsonLog:
 
     def __init__(self, node: int) -> None:
         self._node = node
+        self._out = StandardError(lambda message, count: self._line("warning", message, dropped=count))
 
     def text(self, message: str, level: Level = "warning") -> None:
         """Write a line of the log. A node logs only what is unusual."""
@@ -51,8 +51,9 @@ class JsonLog:
         self._write(level_of(event), event.sentence(), event=type(event).__name__, cause=cause, fields=fields)
 
     def _write(self, level: Level, message: str, **more: object) -> None:
+        self._out.write(self._line(level, message, **more))
+
+    def _line(self, level: Level, message: str, **more: object) -> bytes:
         message = message.encode("utf-8", "backslashreplace").decode()  # a path may have bytes that are no text
         line = {"time": iso(wall_ns() // 1_000_000), "level": level, "node": self._node, "message": message, **more}
-        with suppress(OSError):  # a collector that has gone must not end the node
-            sys.stderr.buffer.write(msgspec.json.encode(line) + b"\n")
-            sys.stderr.buffer.flush()
+        return msgspec.json.encode(line) + b"\n"

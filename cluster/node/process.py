@@ -7,7 +7,6 @@ that it serves, or, in one sentence, why this node cannot start.
 import gc
 import os
 import signal
-import sys
 import warnings
 from collections.abc import Callable
 from contextlib import closing
@@ -29,6 +28,7 @@ from ..directory.layout import LINKS_LOG, LOG_FILE, ClusterRefused, FormattedClu
 from ..directory.process_registry import forget_failure, record_failure
 from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.disk_and_clock import FAULTS_FILE, InjectionWatcher, allowed
+from ..monitoring.standard_error import StandardError
 from .allocator import keep_freed_memory
 from .blocked_loop import watching_loop
 from .reports import NodeReport, ReportChannel
@@ -169,6 +169,12 @@ def _to_log(path: Path) -> Callable[[str], None]:
     return lambda sentence: log.write(stamped(sentence))
 
 
+def _line(sentence: str) -> bytes:
+    return stamped(sentence).encode("utf-8", "backslashreplace")
+
+
+_STANDARD_ERROR = StandardError(lambda sentence, _: _line(sentence))
+
+
 def _say(sentence: str) -> None:
-    sys.stderr.write(stamped(sentence))
-    sys.stderr.flush()
+    _STANDARD_ERROR.write(_line(sentence))
