@@ -17,6 +17,7 @@ SEPARATOR = "KAFKA_CREATE_TOPICS_SEPARATOR"
 CLUSTER_IDS = ("CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
 BITNAMI = "KAFKA_CFG_"
 
+_OF_OTHER_IMAGES = ("ADVERTISED_HOST", "ADVERTISED_PORT", "ADV_HOST")  # they have no effect, and no prefix
 _OF_IMAGES = {CREATE_TOPICS, SEPARATOR, *CLUSTER_IDS, "KAFKA_HOME"}  # not configs, but not ignored either
 _ALIASES = {"logs.dirs": "log.dirs", "port.number": "port"}  # of Bitnami's older images
 _COMMANDS = re.compile(r"(HOSTNAME|PORT|BROKER_ID|RACK|KAFKA_\w+)_COMMAND|CUSTOM_INIT_SCRIPT")
@@ -78,7 +79,7 @@ def read_settings(environment: Mapping[str, str], properties: Mapping[str, Setti
         _refuse_scripts(setting)
         if variable.startswith("KAFKA_") and variable not in _OF_IMAGES:
             given.append((config_name(variable), setting))
-    found = Settings({}, {}, [], [])
+    found = Settings({}, {}, [], [name for name in _OF_OTHER_IMAGES if environment.get(name, "").strip()])
     for name, setting in given:
         row = row_of(name)
         if not setting.value:  # compose sets a variable without a value to the empty text

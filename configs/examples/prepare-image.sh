@@ -27,6 +27,8 @@ done
 # The entry point runs a program, or else a command of Barnabas.
 script usr/bin/barnabas-entry "case \${1:-} in
 */* | *.sh | kafka-* | sh | bash | sleep | tail | env | barnabas) exec \"\$@\" ;;
+redpanda | rpk) echo \"barnabas: \$1 is a command of Redpanda: remove the command, and set KAFKA_ variables instead.\" >&2
+    exit 2 ;;
 *) exec '$python' -P -m barnabas \"\$@\" ;;
 esac"
 

@@ -200,6 +200,11 @@ def test_the_example_keeps_its_records_over_a_restart_and_its_check_waits_for_th
         assert image.write_through_each_listener(1) == [2, 3]
 
 
+def test_a_command_of_redpanda_is_refused_with_advice(image):
+    code, said = image.run("redpanda", "start", "--smp", "1")
+    assert code == 2 and said.startswith("barnabas: redpanda is a command of Redpanda: remove the command")
+
+
 def test_a_mounted_file_that_asks_for_tls_without_a_keystore_stops_the_start(image):
     path = image.root / "bitnami/kafka/config/server.properties"
     path.parent.mkdir()

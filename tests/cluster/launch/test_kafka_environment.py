@@ -125,6 +125,10 @@ def test_variables_without_an_effect_are_named():
     assert found.config.nodes[0].rack == "r"
 
 
+def test_the_advertised_host_of_other_images_is_named():
+    assert read_service({"ADVERTISED_HOST": "kafka", "ADVERTISED_PORT": ""}).ignored == ["ADVERTISED_HOST"]
+
+
 def test_topics_to_create():
     listed = "a\n b:2:1:compact,delete --config=retention.ms=5\na:9:1\n"
     assert read_service({"KAFKA_CREATE_TOPICS": listed, "KAFKA_CREATE_TOPICS_SEPARATOR": "$'\n'"}).config.topics == (
