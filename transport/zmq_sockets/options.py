@@ -19,6 +19,10 @@ OLDEST_ZEROMQ = (4, 3, 5)
 # lower limit (somaxconn).
 BACKLOG = 4_096
 
+# The requests that ZeroMQ reads ahead from each connection. It cannot count their bytes, and a producer's request may
+# have a megabyte or more. Further requests wait in the kernel and at their sender, which has a budget in bytes.
+READ_AHEAD = 4
+
 SharedContext: TypeAlias = "zmq.Context[zmq.Socket[bytes]]"
 
 _ALL = {
@@ -41,7 +45,7 @@ _ALL = {
 
 _OF_KIND: dict[int, dict[int, int]] = {
     zmq.DEALER: {zmq.IMMEDIATE: 1},
-    zmq.ROUTER: {zmq.ROUTER_MANDATORY: 1, zmq.BACKLOG: BACKLOG},
+    zmq.ROUTER: {zmq.ROUTER_MANDATORY: 1, zmq.BACKLOG: BACKLOG, zmq.RCVHWM: READ_AHEAD},
     zmq.PUB: {zmq.MAXMSGSIZE: 64 << 10, zmq.BACKLOG: BACKLOG},  # subscribers only send their subscriptions
     zmq.SUB: {},
 }

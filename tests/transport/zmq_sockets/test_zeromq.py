@@ -24,7 +24,7 @@ from barnabas.actors.messages.envelope import VERSION, PeerBack, PeerGone, Rebor
 from barnabas.actors.messages.metadata import MetadataUpdate
 from barnabas.transport.node_loop import UNDECODABLE_FILE
 from barnabas.transport.zmq_sockets import peers
-from barnabas.transport.zmq_sockets.options import new_context, new_socket
+from barnabas.transport.zmq_sockets.options import bind, new_context, new_socket
 from barnabas.transport.zmq_sockets.peers import Peer
 from barnabas.transport.zmq_sockets.send_budget import MAX_AGE, MAX_FRAME, MAX_MESSAGE, PEER_BYTES, Counters
 from barnabas.transport.zmq_sockets.socket_monitor import KNOCK_EVERY, is_gone
@@ -62,6 +62,20 @@ def test_a_reply_goes_to_the_route_of_its_request_and_comes_from_the_endpoint_th
         origin, request = server.box.hear()
         assert origin.startswith("@")
         assert request == beat(7)
+
+
+def test_a_node_that_does_not_read_takes_few_large_requests_of_a_connection() -> None:
+    with (
+        zmq.Context() as context,
+        new_socket(context, zmq.ROUTER, ANY_PORT) as node,
+        new_socket(context, zmq.DEALER, ANY_PORT) as producer,
+    ):
+        producer.connect(bind(node, ANY_PORT, insecure=False))
+        sent = [producer.send(bytes(MIB), copy=False, track=True) for _ in range(100)]
+        sent[0].wait(60)
+        with pytest.raises(zmq.NotDone):
+            sent[-1].wait(0.5)
+        assert [len(node.recv_multipart()[1]) for _ in sent] == [MIB] * 100
 
 
 def test_a_payload_arrives_byte_for_byte_whatever_its_size() -> None:
