@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from ..errors import ErrorCode
 from ..events.transactions import TransactionAborted
+from ..messages.envelope import Partition
 from ..messages.transactions import (
     AbortTransaction,
     AddToTransaction,
@@ -95,6 +96,8 @@ class Decider:
             return self._add(request, one, [participant])
         if one.state is State.ONGOING and participant in self._transactions.participants(self._name).members:
             return Decision(answer=_success(request, one))
+        if one.state is State.ONGOING and self._may_replace_deleted(request.partition):
+            return self._add(request, one, [participant])
         reason = "The producer has no open transaction that includes this partition or group."
         return _refusal(request, ErrorCode.TRANSACTION_ABORTABLE, reason)
 
@@ -155,6 +158,16 @@ class Decider:
             return TransactionAnswer(request.id, ErrorCode.INVALID_TRANSACTION_TIMEOUT, reason)
         return None
 
+    def _may_replace_deleted(self, partition: Partition | None) -> bool:
+        """Kafka's clients add a partition by its name, and not again when its topic was deleted and created. The name
+        of a deleted topic is forgotten, so only the index is compared.
+        """
+        topics = self._situation.image.topics
+        return partition is not None and any(
+            not isinstance(each, str) and each.index == partition.index and each.topic not in topics
+            for each in self._transactions.participants(self._name).members
+        )
+
     def _add(self, request: Request, one: Transaction, wanted: list[Participant]) -> Decision:
         if one.state in DECIDED:
             return _WAIT
@@ -196,7 +209,10 @@ class Decider:
             return _fenced(request, one, asker)
         if one.state in (_COMMITTED if request.commit else _ABORTED):
             return Decision([PROOF], _success(request, one))
-        return _refusal(request, ErrorCode.INVALID_TXN_STATE, f"The transaction is in the state {one.state.value}.")
+        reason = f"The transaction is in the state {one.state.value}."
+        if request.commit and asker != one.producer:  # the abort has raised the epoch: name the new one
+            return Decision([PROOF], TransactionAnswer(request.id, ErrorCode.INVALID_TXN_STATE, reason, *one.producer))
+        return _refusal(request, ErrorCode.INVALID_TXN_STATE, reason)
 
     def _abort_for_administrator(self, request: AbortTransaction, one: Transaction | None) -> Decision:
         if one is None:

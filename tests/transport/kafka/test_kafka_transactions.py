@@ -215,3 +215,30 @@ def test_an_epoch_at_its_limit_becomes_a_new_producer_id(monkeypatch):
         assert {epoch for _, epoch in producers} == {0, 1, 2} and len(set(producers)) == len(producers)
         new_producer(cluster, "t")
         assert read(cluster, "t", partitions=[0]) == list("abcd")
+
+
+def test_a_commit_after_the_timeout_is_fenced_under_kip_890():
+    with Cluster(brokers=1, isolation="thread", faults="allowed") as cluster, KafkaClient(cluster.kafka) as client:
+        cluster.create_topic("t", partitions=1)
+        new_producer(cluster, "t")
+        given = client.ask(InitProducerIdRequest("t", 60_000))
+        producer_id, epoch = given.producer_id, given.producer_epoch
+        records = batch(b"late", producer_id=producer_id, producer_epoch=epoch, base_sequence=0, transactional=True)
+        request = produce_request("t", records)
+        request.transactional_id = "t"
+        assert not client.ask(request, 12).responses[0].partition_responses[0].error_code
+        cluster.advance(seconds=61)
+        assert client.ask(EndTxnRequest("t", producer_id, epoch, True), 5).error_code == ErrorCode.PRODUCER_FENCED
+
+
+def test_a_transaction_goes_on_in_a_topic_that_was_deleted_and_created(cluster, name):
+    producer = new_producer(cluster, name)
+    begin(producer, "gone", name)
+    cluster.delete_topic(name)
+    cluster.create_topic(name, partitions=len(PARTITIONS))
+    for partition in PARTITIONS:
+        producer.produce(name, "first", partition=partition)
+    producer.commit_transaction(TIMEOUT_S)
+    begin(producer, "second", name)
+    producer.commit_transaction(TIMEOUT_S)
+    assert sorted(read(cluster, name)) == ["first"] * 3 + ["second"] * 3

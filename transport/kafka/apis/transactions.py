@@ -154,8 +154,11 @@ async def _ask(request: TransactionRequest, context: RequestContext) -> tuple[Er
     answer = await context.ask(TRANSACTION_COORDINATOR, request, TransactionAnswer)
     if answer.error is ErrorCode.NONE:
         return answer.error, answer.producer_id, answer.producer_epoch
-    context.listener.refusals.note(context.header, request.transactional_id, answer.error, answer.reason)
-    return _known_error(answer.error, context.header), -1, -1
+    error = answer.error
+    if error is ErrorCode.INVALID_TXN_STATE and answer.producer_id >= 0:  # a commit after a timeout (KAFKA-20785)
+        error = ErrorCode.PRODUCER_FENCED
+    context.listener.refusals.note(context.header, request.transactional_id, error, answer.reason)
+    return _known_error(error, context.header), -1, -1
 
 
 def _known_error(error: ErrorCode, request: Header) -> ErrorCode:
