@@ -32,14 +32,16 @@ class Reloaded(Generic[T]):
         self._what, self._paths, self._load, self._log = what, paths, load, log
         self._versions = [*map(_version, paths)]
         self._value = load()
+        self.problem = ""  # why the present files are not in use
 
     def current(self) -> T:
         """Return the result for the present files, or the earlier one if they cannot be loaded."""
         if (versions := [*map(_version, self._paths)]) != self._versions:
             self._versions = versions
             try:
-                self._value = self._load()
+                self._value, self.problem = self._load(), ""
             except UnusableFile as error:
+                self.problem = str(error)
                 self._log(f"keeps using the old {self._what}: {error}")
             else:
                 self._log(f"loaded the new {self._what}")

@@ -175,6 +175,7 @@ class HttpConnection(asyncio.BufferedProtocol):
         try:
             self._parse()
         except h11.RemoteProtocolError as error:
+            error.__traceback__ = None  # its frames refer to the error and to this connection
             if error.error_status_hint == 431:
                 self._refuse_head()
             else:

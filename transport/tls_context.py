@@ -6,10 +6,12 @@ contexts.current()                          # for each new connection
 
 from __future__ import annotations
 
+import math
 import re
 import shlex
 import ssl
 import tempfile
+from base64 import b64decode
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -17,10 +19,13 @@ from pathlib import Path
 import msgspec
 
 from .changing_files import Reloaded, UnusableFile, content_of
+from .clock import wall_ns
 from .pem import is_pem_text, normal_pem
+from .tls_subject import validity_of
 
 _JAVA_STORES = (b"\xfe\xed\xfe\xed", b"\xce\xce\xce\xce")  # the first bytes of JKS and JCEKS
 _NO_ISSUER = (2, 20, 21)  # the codes of OpenSSL for a chain that ends before its root
+_OLD_CIPHER = re.compile(rb"\x2a\x86\x48\x86\xf7\x0d\x01\x05[\x01\x03\x04\x06\x0a\x0b]")  # PBES1 in RFC 8018, A.3
 _VERIFY = {"none": ssl.CERT_NONE, "requested": ssl.CERT_OPTIONAL, "required": ssl.CERT_REQUIRED}
 
 
@@ -44,10 +49,53 @@ class TlsSettings(msgspec.Struct, frozen=True):
         return "TlsSettings(...)"  # a text may be a private key
 
 
-def server_contexts(settings: TlsSettings, server: str, log: Callable[[str], None]) -> Reloaded[ssl.SSLContext]:
+class ServerContexts(Reloaded[ssl.SSLContext]):
+    """A certificate outside of its time never replaces a valid one. At the start it is taken, since tests want it."""
+
+    def __init__(self, settings: TlsSettings, server: str, log: Callable[[str], None]) -> None:
+        self._settings, self.source = settings, settings.certificate
+        self._begins = self.ends = 0  # of the certificate in use, in seconds since 1970
+        self._again_at = math.inf  # when a certificate that came too early begins
+        paths = [each for each in (settings.certificate, settings.key, settings.ca) if each and not is_pem_text(each)]
+        super().__init__(f"certificates of {server}", [*paths, *settings.password_files], self._checked, log)
+
+    @property
+    def invalid(self) -> str:
+        """Why clients refuse the certificate in use now, or an empty text."""
+        return _untimely(self._begins, self.ends)
+
+    def current(self) -> ssl.SSLContext:
+        if wall_ns() / 1e9 >= self._again_at:
+            self._again_at, self._versions = math.inf, []
+        return super().current()
+
+    def _checked(self) -> ssl.SSLContext:
+        context = _context(self._settings)
+        try:
+            own, *_ = _blocks(_pem(self.source, self._settings.key_password()), b"(?:X509 |TRUSTED )?CERTIFICATE")
+            begins, ends = validity_of(own)
+        except ValueError:
+            raise UnusableFile(f"{_named(self.source)} has no certificate with a readable time") from None
+        if (why := _untimely(begins, ends)) and not self.invalid:
+            self._again_at = begins if begins > wall_ns() / 1e9 else self.ends
+            raise UnusableFile(f"the new certificate is not valid: {why}")
+        self._begins, self.ends = begins, ends
+        return context
+
+
+def _untimely(begins: int, ends: int) -> str:
+    now = wall_ns() / 1e9
+    return "it has expired" if now >= ends else "its time has not begun" if now < begins else ""
+
+
+def _blocks(text: bytes, label: bytes) -> list[bytes]:
+    """Return the blocks of PEM with this label in DER. Raises ValueError."""
+    return [b64decode(each) for each in re.findall(rb"-----BEGIN %b-----([^-]*)-----END" % label, text)]
+
+
+def server_contexts(settings: TlsSettings, server: str, log: Callable[[str], None]) -> ServerContexts:
     """Return the contexts of the server with this description. Raises UnusableFile."""
-    paths = [each for each in (settings.certificate, settings.key, settings.ca) if each and not is_pem_text(each)]
-    return Reloaded(f"certificates of {server}", [*paths, *settings.password_files], lambda: _context(settings), log)
+    return ServerContexts(settings, server, log)
 
 
 def client_context(settings: TlsSettings, *, check_host: bool) -> ssl.SSLContext:
@@ -129,16 +177,23 @@ def _load_own(context: ssl.SSLContext, settings: TlsSettings) -> None:
         reason = getattr(error, "reason", None)
         if reason in ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
             raise UnusableFile(f"{names} cannot be used: the key belongs to another certificate") from None
-        if b"ENCRYPTED" in texts[-1]:
+        _load_authorities(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), sources[0], password, "certificate")
+        with suppress(ValueError):
+            if any(_OLD_CIPHER.search(key[:24]) for key in _blocks(texts[-1], b"ENCRYPTED PRIVATE KEY")):
+                advice = "convert it with `openssl pkcs8 -topk8 -provider legacy -provider default`"
+                raise UnusableFile(f"{names} cannot be used: the key is encrypted with DES or RC2; {advice}") from None
+        if b"ENCRYPTED" in texts[-1] and reason in (None, "PEM_LIB"):
             raise UnusableFile(f"{names} cannot be used: the password of the key is wrong or missing") from None
         raise UnusableFile(f"{names} cannot be used: {error}") from None
 
 
-def _load_authorities(context: ssl.SSLContext, source: str, password: str) -> None:
+def _load_authorities(
+    context: ssl.SSLContext, source: str, password: str, what: str = "certificate of an authority"
+) -> None:
     try:
         context.load_verify_locations(cadata=_pem(source, password).decode("ascii", "ignore"))
     except (ssl.SSLError, ValueError):
-        raise UnusableFile(f"{_named(source)} has no valid certificate of an authority") from None
+        raise UnusableFile(f"{_named(source)} has no valid {what}") from None
 
 
 def _named(source: str) -> str:
@@ -155,7 +210,7 @@ def _pem(source: str, password: str) -> bytes:
         command = f"keytool -importkeystore -srckeystore {old} -destkeystore {new} -deststoretype PKCS12"
         raise UnusableFile(f"{source} is a JKS store, expected PEM or PKCS12; convert it with `{command}`")
     if b"-----BEGIN " in data:
-        return data
+        return re.sub(rb"(?m)^[ \t]+", b"", data)  # OpenSSL would skip an indented block
     if not data.startswith(b"\x30"):  # a sequence in ASN.1
         raise UnusableFile(f"{source} is neither PEM in ASCII nor PKCS12")
     return _from_pkcs12(source, data, password)
@@ -163,13 +218,18 @@ def _pem(source: str, password: str) -> bytes:
 
 def _from_pkcs12(path: str, data: bytes, password: str) -> bytes:
     try:
+        from cryptography.exceptions import UnsupportedAlgorithm
         from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
     except ImportError:
         raise UnusableFile(f"{path} is not PEM, and PKCS12 needs `pip install 'barnabas[secure]'`") from None
     try:
         store = pkcs12.load_pkcs12(data, password.encode() or None)
-    except ValueError:
-        raise UnusableFile(f"{path} is not PKCS12, or its password is wrong or missing") from None
+    except (ValueError, UnsupportedAlgorithm) as error:
+        if "password" in str(error):
+            raise UnusableFile(f"{path} cannot be opened: its password is wrong or missing") from None
+        if "PKCS12" in str(error):
+            raise UnusableFile(f"{path} is damaged or in DER, expected PEM or PKCS12") from None
+        raise UnusableFile(f"{path} has a key or certificate that cannot be used, expected RSA, EC or EdDSA") from None
     key = b"" if store.key is None else store.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     chain = (each.certificate.public_bytes(Encoding.PEM) for each in (store.cert, *store.additional_certs) if each)
     return key + b"".join(chain)

@@ -14,6 +14,7 @@ import ssl
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Protocol
 
 from .wrong_port import is_zeromq_greeting
@@ -32,6 +33,8 @@ would not read the alert.
 """
 
 _UNTRUSTED = "the client does not trust the server's certificate, or it is not for the host that the client connects to"
+_NO_HINT = "This port cannot name its authorities to clients, so give the client only a key that they have signed"
+_WRONG_PURPOSE = 26  # X509_V_ERR_INVALID_PURPOSE
 _CAUSES = {
     "PEER_DID_NOT_RETURN_A_CERTIFICATE": "the client has shown no certificate, but this port requires one",
     "SSLV3_ALERT_CERTIFICATE_EXPIRED": "the client says that the server's certificate has expired",
@@ -130,12 +133,13 @@ class TlsStream:
             self._decrypt()
         else:
             self.socket.pause_reading()
-            self._handshakes.add(lambda: self._user.guarded(self._shake_hands))
+            self._handshakes.add(partial(self._user.guarded, self._shake_hands))
 
     def ended(self) -> None:
         if self._session is not None and not self.secured and not self._closing:
             self._user.refused(f"the connection ended during the handshake; perhaps {_UNTRUSTED}")
         self._closing = True
+        del self._user  # it refers to this stream, and a cycle would keep OpenSSL's buffers until a rare collection
 
     def _shake_hands(self) -> None:
         if self.is_closing():
@@ -203,7 +207,8 @@ class TlsStream:
 
     def resume_reading(self) -> None:
         self._paused = False
-        asyncio.get_running_loop().call_soon(self._user.guarded, self._read_on)
+        if not self._closing:
+            asyncio.get_running_loop().call_soon(self._user.guarded, self._read_on)
 
     def _read_on(self) -> None:
         """The bytes that wait here come first: the socket's next news may be its end."""
@@ -240,7 +245,9 @@ class TlsStream:
 def _cause(error: ssl.SSLError) -> str:
     if isinstance(error, ssl.SSLCertVerificationError):
         unsigned = "issuer" in error.verify_message or "self" in error.verify_message
-        advice = "; no trusted authority has signed it" if unsigned else ""
+        if error.verify_code == _WRONG_PURPOSE:
+            return "the client's certificate, or that of an authority above it, is not for the purpose clientAuth"
+        advice = f"; no trusted authority has signed it. {_NO_HINT}" if unsigned else ""
         return f"the client's certificate is not valid: {error.verify_message}{advice}"
     reason = error.reason or "unknown error"
     return _CAUSES.get(reason, f"TLS has failed: {reason.lower().replace('_', ' ')}")

@@ -1,12 +1,14 @@
 """Writes the subject of a certificate as Java does (RFC 2253), so that ACLs made for Kafka name the same principals.
 
 `ssl` gives only OpenSSL's names and decoded values, but Java writes other attributes with their number and encoding.
+It does not give the validity of a server's own certificate at all, so that is read here too.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from datetime import datetime
 from typing import NamedTuple
 
 _KEYWORDS = {
@@ -22,6 +24,7 @@ _KEYWORDS = {
 }
 _ENCODINGS = {12: "utf-8", 19: "ascii", 20: "latin-1", 22: "ascii", 27: "ascii", 30: "utf-16-be"}  # by tag in ASN.1
 _VERSION = 0xA0  # the tag of the only optional field before the subject
+_SHORT_TIME = 23  # the tag of a time without its century
 _SPECIAL = re.compile(r'[,=+<>#;"\\]|\A[ \r]|[ \r]\Z')
 
 
@@ -33,13 +36,31 @@ class _Element(NamedTuple):
 
 def subject_of(certificate: bytes) -> str:
     """Return the subject of a certificate in DER that OpenSSL has accepted. Raises ValueError if it is not DER."""
-    [whole] = _elements(certificate)
-    signed, *_ = _elements(whole.content)
-    _, _, _, _, subject, *_ = (field for field in _elements(signed.content) if field.tag != _VERSION)
+    _, _, _, _, subject, *_ = _fields(certificate)
     names = [
         "+".join(_attribute(each.content) for each in _elements(name.content)) for name in _elements(subject.content)
     ]
     return ",".join(reversed(names))
+
+
+def validity_of(certificate: bytes) -> tuple[int, int]:
+    """Return when a certificate in DER begins and ends, in seconds since 1970. Raises ValueError."""
+    _, _, _, validity, *_ = _fields(certificate)
+    begins, ends = map(_seconds, _elements(validity.content))
+    return begins, ends
+
+
+def _seconds(time: _Element) -> int:
+    text = time.content.decode()
+    if time.tag == _SHORT_TIME:
+        text = ("20" if text < "50" else "19") + text  # RFC 5280, section 4.1.2.5.1
+    return int(datetime.strptime(text, "%Y%m%d%H%M%S%z").timestamp())
+
+
+def _fields(certificate: bytes) -> list[_Element]:
+    whole, *_ = _elements(certificate)
+    signed, *_ = _elements(whole.content)
+    return [field for field in _elements(signed.content) if field.tag != _VERSION]
 
 
 def _attribute(data: bytes) -> str:

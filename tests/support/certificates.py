@@ -45,20 +45,23 @@ class Issued(NamedTuple):
 class Authority:
     """`ca` is the path of its certificate. All keys are elliptic, because they are made fastest."""
 
-    def __init__(self, directory: Path, name: str = "ca") -> None:
+    def __init__(self, directory: Path, name: str = "ca", extensions=()) -> None:
         self._directory, self._label, self._count = directory, name, 0
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name.from_rfc4514_string(f"CN={name}")
         usage = x509.KeyUsage(False, False, False, False, False, True, True, False, False)
-        self._certificate = self._signed(self._name, self._key, 30, [x509.BasicConstraints(True, None), usage])
+        extensions = [x509.BasicConstraints(True, None), usage, *extensions]
+        self._certificate = self._signed(self._name, self._key, 30, extensions)
         self.ca = self._written("pem", self._certificate.public_bytes(Encoding.PEM))
 
-    def issue(self, subject: str | x509.Name, *, days: int = 30, password: str = "", extensions=()) -> Issued:
+    def issue(
+        self, subject: str | x509.Name, *, days: int = 30, password: str = "", extensions=(), begins: int = -60
+    ) -> Issued:
         """Return a certificate that ends in so many days. With a negative number it has expired."""
         key = ec.generate_private_key(ec.SECP256R1())
         name = x509.Name.from_rfc4514_string(subject) if isinstance(subject, str) else subject
         return Issued(
-            self._written("pem", self._signed(name, key, days, extensions).public_bytes(Encoding.PEM)),
+            self._written("pem", self._signed(name, key, days, extensions, begins).public_bytes(Encoding.PEM)),
             self._written("key", key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, _encryption(password))),
         )
 
@@ -80,14 +83,14 @@ class Authority:
         """Return the context of a client that trusts this authority."""
         return client_context(self.ca, own)
 
-    def _signed(self, subject, key, days, extensions):
+    def _signed(self, subject, key, days, extensions, begins=-60):
         now = datetime.now(UTC)
         builder = x509.CertificateBuilder(
             self._name,
             subject,
             key.public_key(),
             x509.random_serial_number(),
-            now - timedelta(60),
+            now + timedelta(begins),
             now + timedelta(days),
         )
         for extension in (

@@ -2,7 +2,9 @@
 
 import ssl
 import tempfile
+from base64 import b64encode
 from pathlib import Path
+from textwrap import indent
 
 import pytest
 
@@ -64,8 +66,30 @@ def test_a_file_that_cannot_be_used_is_named_with_the_reason(authority, tmp_path
         (authority.server(password="pw"), {}, "the password of the key is wrong or missing"),
         ([server.pkcs12("pw")], {"key_password": lambda: "hunter2"}, "its password is wrong or missing"),
         ([Path(server.key).read_text()], {}, "^the text in PEM has no certificate$"),
-        ([__file__], {}, "is neither PEM in ASCII nor PKCS12"),
+        ([pytest.__file__], {}, "is neither PEM in ASCII nor PKCS12"),
         (server, {"ca": server.key}, "no valid certificate of an authority"),
     ):
         with pytest.raises(UnusableFile, match=sentence):
             load(*arguments, **settings)
+
+
+def test_a_right_password_is_not_blamed(authority, tmp_path):
+    locked, der, bad, old = authority.server(password="pw"), tmp_path / "der", tmp_path / "bad", tmp_path / "old"
+    der.write_bytes(ssl.PEM_cert_to_DER_cert(Path(locked.certificate).read_text()))
+    bad.write_text("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
+    start = b64encode(bytes.fromhex("3081b0301b06092a864886f70d010503300e0408")).decode()  # of a key with PBE-MD5-DES
+    old.write_text(f"-----BEGIN ENCRYPTED PRIVATE KEY-----\n{start}\n-----END ENCRYPTED PRIVATE KEY-----\n")
+    for certificate, key, sentence in (
+        (der, locked.key, "der is damaged or in DER"),
+        (bad, locked.key, "bad has no valid certificate$"),
+        (locked.certificate, old, "encrypted with DES or RC2"),
+    ):
+        with pytest.raises(UnusableFile, match=sentence):
+            load(str(certificate), str(key), key_password=lambda: "pw")
+
+
+def test_an_indented_certificate_counts(authority, tmp_path):
+    both = tmp_path / "both.pem"
+    both.write_text(Path(Authority(tmp_path, "other").ca).read_text() + indent(Path(authority.ca).read_text(), "  "))
+    server = load(*authority.server(), ca=str(both), client_auth="required")
+    assert shake_hands(server, authority.client_context(authority.issue("CN=a"))) == ((("commonName", "a"),),)

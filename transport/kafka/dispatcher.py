@@ -73,6 +73,7 @@ class Dispatcher:
                 if connection.unreadable is None:  # it stays `waiting`, and so gets no further turn
                     if self._connections.by_route.pop(route, None) is not None:
                         node.route_gone(route, now, wall)
+                    connection.session.login = None  # it refers to the connection, which is now freed at once
                     return "the end of a connection"
                 check, connection.unreadable = connection.unreadable, None
                 node.tell(BROKER, check, now, wall)

@@ -7,6 +7,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 
 from barnabas.actors.messages.produce import Produce
 from barnabas.transport.endpoints import host_and_port
@@ -202,3 +203,13 @@ def test_two_thousand_stalled_handshakes_do_not_delay_a_client_that_is_logged_in
         assert eventually(lambda: len(steps) == count, 60)
         assert client.produce("t", batch(b"x")).base_offset == 7
         assert len(steps) == count
+
+
+def test_the_cause_names_an_authority_for_servers_only_and_the_choice_of_a_wrong_key(authority, tmp_path):
+    narrow = Authority(tmp_path, "narrow", [x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.SERVER_AUTH])])
+    login = LoginSettings(authority.server_contexts(ca=narrow.ca, client_auth="requested"))
+    with opened(login=login) as place:
+        for signer, words in ((narrow, "or that of an authority above it"), (authority, "cannot name its authorities")):
+            with pytest.raises((OSError, Closed)):
+                principal(place, authority.client_context(signer.issue("CN=a")))
+            logged(place, words)
