@@ -69,3 +69,25 @@ class QuotaAltered(Event, frozen=True):
     def sentence(self) -> str:
         limits = ", ".join(f"{name}={limit:.15g}" for name, limit in self.limits.items())
         return f"{self.of} has the quotas {limits}" if limits else f"{self.of} has no quota any more"
+
+
+class EventWithheld(Event, frozen=True):
+    """A user gets this in place of an event about configs, quotas, a group or a transactional id that the user may not
+    describe. The node's file has the real event.
+    """
+
+    def sentence(self) -> str:
+        return "an event is hidden from this user"
+
+
+class CertificateProblem(Event, frozen=True):
+    """The certificate of a port is not valid or ends within 14 days, or the node cannot use or make its successor.
+
+    `port` is the name of a listener, or `registry`. The certificate in use `ends` at this time, in ms since 1970.
+    """
+
+    port: str
+    ends: int
+
+    def sentence(self) -> str:
+        return f"the certificate of the port {self.port} needs attention"

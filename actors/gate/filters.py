@@ -6,9 +6,13 @@ may have been removed meanwhile.
 
 from __future__ import annotations
 
+from typing import Any
+
+import msgspec
 from msgspec.structs import replace
 
 from ..errors import ErrorCode
+from ..events.security import EventWithheld
 from ..kernel import Message
 from ..messages.acls import Operation, ResourceType
 from ..messages.consume import Consumed, ConsumedPartition
@@ -46,6 +50,8 @@ def filtered(answer: Message, rights: Rights) -> Message | None:
             return _transactions(answer, rights)
         case EventsFetched() if not rights.may_on_cluster(DESCRIBE):
             return None
+        case EventsFetched():
+            return replace(answer, lines=[_event(line, rights) for line in answer.lines])
         case _:
             return answer
 
@@ -102,3 +108,26 @@ def _group(group: GroupDescription, rights: Rights) -> GroupDescription:
         for member in group.members
     ]
     return replace(group, members=members)
+
+
+def _event(line: bytes, rights: Rights) -> bytes:
+    """Watchers count the lines, so a hidden event leaves a line in its place."""
+    try:
+        logged = msgspec.json.decode(line, type=dict[str, Any])
+    except (msgspec.DecodeError, UnicodeDecodeError):  # a full disk has torn the line
+        return b""
+    if _may_see(logged.get("event"), logged.get("fields", {}), rights):
+        return line
+    event = EventWithheld(cause="no ACL allows the user to describe its subject")
+    told = {"event": type(event).__name__, "fields": {}, "sentence": event.sentence(), "cause": event.cause}
+    return msgspec.json.encode(logged | told)
+
+
+def _may_see(event: str | None, fields: dict[str, Any], rights: Rights) -> bool:
+    """An event needs the rights of the Kafka request that tells the same."""
+    if event == "ConfigsAltered" and fields["of"].startswith("topic '"):
+        return rights.may(Operation.DESCRIBE_CONFIGS, TOPIC, fields["of"].split("'")[1])
+    if event in ("ConfigsAltered", "QuotaAltered"):
+        return rights.may_on_cluster(Operation.DESCRIBE_CONFIGS)
+    kinds = {"transactional_id": ResourceType.TRANSACTIONAL_ID, "group": ResourceType.GROUP}
+    return all(rights.may(DESCRIBE, kind, fields[name]) for name, kind in kinds.items() if name in fields)

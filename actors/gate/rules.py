@@ -191,10 +191,13 @@ def _delete_topics(request: admin.DeleteTopic | admin.DeleteTopics, rights: Righ
             rights.need_on_cluster(Operation.DELETE)
         for topic_id in request.topics:
             rights.need_on_topic_id(Operation.DELETE, topic_id)
+            rights.need_on_topic_id(Operation.DESCRIBE, topic_id)  # DELETE implies it, but an ACL may deny it
     elif request.topic_id and not request.name:
         rights.need_on_topic_id(Operation.DELETE, request.topic_id)
+        rights.need_on_topic_id(Operation.DESCRIBE, request.topic_id)
     else:
         rights.need(Operation.DELETE, TOPIC, request.name)
+        rights.need(Operation.DESCRIBE, TOPIC, request.name)
     return Verdict(request)
 
 

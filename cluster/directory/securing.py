@@ -85,11 +85,29 @@ def secure_directories(formatted: FormattedCluster) -> None:
     config = formatted.config
     if not config.cluster.secure:
         return
-    listeners = [listener for node in config.nodes for listener in formatted.listeners_of(node)]
-    make_secrets(config, tuple(place for listener in listeners for place in (listener.address, listener.advertised)))
+    make_secrets(config, _places(formatted))
     for node in config.nodes:
         if formatted.is_here(node.id) and os.path.isdir(config.data_of(node)):
             keep_private(config.data_of(node))
+
+
+def renew_certificate(formatted: FormattedCluster) -> None:
+    """Renew the brokers' certificate if necessary, and make no other secret. Raises ClusterRefused and OSError."""
+    from .certificates import renew_server
+
+    config = formatted.config
+    files = SecretFiles(Path(config.cluster.data).absolute())
+    lock = os.open(files.directory, os.O_RDONLY)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        renew_server(files, config.cluster.name, _hosts(config, _places(formatted)))
+    finally:
+        os.close(lock)
+
+
+def _places(formatted: FormattedCluster) -> tuple[str, ...]:
+    listeners = [listener for node in formatted.config.nodes for listener in formatted.listeners_of(node)]
+    return tuple(place for listener in listeners for place in (listener.address, listener.advertised))
 
 
 def _hosts(config: ClusterConfig, more: tuple[str, ...]) -> set[str]:

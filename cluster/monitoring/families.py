@@ -37,6 +37,9 @@ class OfNode:
         "Such messages that were dropped. Their senders repeat them.",
     )
     REFUSALS = Family("barnabas_access_refusals_total", "counter", "kind", "Refused handshakes, logins and operations.")
+    CERTIFICATE_END = Family(
+        "barnabas_certificate_end_seconds", "gauge", "port", "When the certificate in use ends, in seconds since 1970."
+    )
     FLUSH = Family("barnabas_flush_seconds", "histogram", "", "Flushes of the disk.")
     DISK_FREE = Family(
         "barnabas_disk_free_bytes", "gauge", "", "Free space on the disk of the data directory; 0 also without inodes."

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import shutil
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple, get_args
+from typing import TYPE_CHECKING, NamedTuple, get_args
 
 import psutil  # type: ignore[import-untyped]
 from msgspec.structs import asdict
@@ -37,6 +37,9 @@ from .families import OfBroker, OfController, OfNode
 from .health import why_not_ready
 from .text import Family, Page, labels
 
+if TYPE_CHECKING:
+    from ...transport.tls_context import ServerContexts
+
 _NOT_CLOSINGS = ("accepted", "requests", "responses", "bytes_in", "bytes_out")  # of `ListenerCounters`
 _DIRECTIONS = ("sent", "received", "published", "broadcasts")  # of `Counters`; the others are reasons for a drop
 
@@ -48,6 +51,7 @@ class Counting(NamedTuple):
     refusals: AccessRefusals
     meter: QuotaMeter
     slow_inputs: Callable[[], int]
+    certificates: Mapping[str, ServerContexts] = {}  # by the name of their port
 
 
 class NodeMetrics:
@@ -58,7 +62,7 @@ class NodeMetrics:
         self._info = labels(node=node_id, cluster_id=formatted.cluster_id, version=__version__)
         self._directory = formatted.config.data_of(formatted.config.node(node_id))
         self._node = node
-        self._listeners, self._refusals, self._meter, self._slow_inputs = counting
+        self._listeners, self._refusals, self._meter, self._slow_inputs, self._certificates = counting
         self._process = psutil.Process()
         self._events: Counter[str] = Counter()
         self._decisions: Counter[Family] = Counter()
@@ -104,6 +108,8 @@ class NodeMetrics:
                 page.add(OfNode.DROPPED, count, labels(reason=name))
         for kind in get_args(RefusalKind):
             page.add(OfNode.REFUSALS, self._refusals.counts[kind], labels(kind=kind))
+        for port, contexts in self._certificates.items():
+            page.add(OfNode.CERTIFICATE_END, contexts.ends, labels(port=port))
         page.add_histogram(OfNode.FLUSH, self.flushes)
 
     def _of_process(self, page: Page) -> None:

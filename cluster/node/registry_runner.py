@@ -19,6 +19,7 @@ from .reports import NodeReport
 
 if TYPE_CHECKING:
     from ...registry.guard import Guard
+    from ...transport.tls_context import ServerContexts
 
 REPORT_S = 1.0
 START_PATIENCE_S = 5.0  # a request waits so long for the start, so that a restart usually costs clients no error
@@ -47,6 +48,7 @@ class RegistryRunner:
         self._serving = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
         self._guard: Guard | None = None  # None: the cluster is not secure
+        self.contexts: ServerContexts | None = None
         secure = formatted.config.cluster.secure
         self._server = self._https_server() if secure else HttpServer(self._handle, refusal, MAX_BODY, log)
         self._server.bind(node.http)
@@ -62,7 +64,7 @@ class RegistryRunner:
 
         settings = TlsSettings(str(SecretFiles(self._formatted.directory).server))
         try:
-            contexts = server_contexts(settings, "the registry", self._log)
+            self.contexts = contexts = server_contexts(settings, "the registry", self._log)
         except UnusableFile as error:
             raise ClusterRefused(f"the registry cannot start: {error}.") from None
         return HttpsServer(self._handle, refusal, MAX_BODY, self._log, contexts.current, refused)

@@ -31,6 +31,8 @@ from .slow_inputs import SlowInputs
 from .start_progress import StartProgress
 
 if TYPE_CHECKING:
+    from asyncio import Task
+
     from ..monitoring.server import MetricsServer
     from ..workloads.runner import WorkloadRunner
     from .registry_runner import RegistryRunner
@@ -70,6 +72,7 @@ def opened_node(
         made = assemble(formatted, node_id, disk, make_node, events.newest(REMEMBERED))
         progress: list[StartProgress] = []
         workloads: list[WorkloadRunner] = []
+        tasks: list[Task[None]] = []
         registry: RegistryRunner | None = None
         if node.is_registry:
             need_libraries()
@@ -86,12 +89,18 @@ def opened_node(
                 monitor.start(node_loop.counters)
             if registry is not None:
                 registry.start(emit, refusals)
+            if certificates:
+                from .certificate_watch import watch_certificates
+
+                tasks.append(watch_certificates(formatted, certificates, partial(note, address(made.endpoint, "node"))))
             if node.has_workload:
                 from ..workloads.runner import WorkloadRunner
 
                 workloads.append(WorkloadRunner(formatted, node, emit))
 
         def over(ended: Ended) -> None:
+            for task in tasks:
+                task.cancel()
             for watching in progress:
                 watching.close()
             if monitor is not None:
@@ -126,12 +135,17 @@ def opened_node(
         slow_inputs = SlowInputs(log, lambda: monotonic_ns() / 1e9)
         connections = max(LEAST_SHARE, budget.connections - (METRICS_DESCRIPTORS if node.metrics else 0))
         listener = kafka_listener(formatted, node_id, made, log, connections, refusals, meter)
+        listeners = getattr(listener, "listeners", [listener] if listener else [])
+        contexts = {
+            each.state.view.listener: each.logins.settings.contexts for each in listeners if hasattr(each, "logins")
+        }
+        contexts |= {"registry": registry.contexts} if registry else {}
+        certificates = {port: each for port, each in contexts.items() if each is not None}
         monitor: MetricsServer | None = None
         if node.metrics is not None:
             from ..monitoring import node_metrics, server
 
-            listeners = getattr(listener, "listeners", [listener] if listener else [])
-            counting = node_metrics.Counting(listeners, refusals, meter, lambda: slow_inputs.count)
+            counting = node_metrics.Counting(listeners, refusals, meter, lambda: slow_inputs.count, certificates)
             metrics = node_metrics.NodeMetrics(formatted, node_id, made, counting)
             monitor = stack.enter_context(closing(server.MetricsServer(formatted, node.metrics, made, metrics, log)))
         node_loop = NodeLoop(

@@ -101,6 +101,13 @@ groups:
         annotations:
           summary: "Logins fail again and again."
           runbook: docs/guides/troubleshooting.md#no-broker-answers
+      - alert: BarnabasCertificateEnds
+        expr: barnabas_certificate_end_seconds - time() < 14 * 86400
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.port }} at node {{ $labels.instance }} has less than 14 days left."
+          runbook: docs/guides/troubleshooting.md#no-broker-answers
       - alert: BarnabasLongTransaction
         expr: barnabas_oldest_transaction_seconds > 120
         for: 1m

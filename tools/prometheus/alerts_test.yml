@@ -40,6 +40,8 @@ tests:
         values: 1000+0x50
       - series: 'process_cpu_seconds_total{job="barnabas",instance="a"}'
         values: 0+10x19 200+60x30
+      - series: 'barnabas_certificate_end_seconds{job="barnabas",instance="a",port="OUTSIDE"}'
+        values: 1211100+0x50
       - series: 'barnabas_access_refusals_total{job="barnabas",instance="a",kind="login"}'
         values: 0+1x19 20+60x30
       - series: 'barnabas_oldest_transaction_seconds{job="barnabas",instance="a"}'
@@ -69,5 +71,6 @@ tests:
           - {labels: '{alertname="BarnabasFewDescriptors"}', value: 1}
           - {labels: '{alertname="BarnabasBusyNode"}', value: 1}
           - {labels: '{alertname="BarnabasRefusedLogins"}', value: 1}
+          - {labels: '{alertname="BarnabasCertificateEnds"}', value: 1}
           - {labels: '{alertname="BarnabasLongTransaction"}', value: 1}
           - {labels: '{alertname="BarnabasGroupStalled"}', value: 1}

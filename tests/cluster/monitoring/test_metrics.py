@@ -16,6 +16,7 @@ import yaml
 from confluent_kafka import Consumer as KafkaConsumer
 from confluent_kafka import Producer as KafkaProducer
 from confluent_kafka import TopicPartition
+from cryptography.x509 import load_pem_x509_certificate
 from prometheus_client.parser import text_string_to_metric_families
 
 from barnabas import Cluster, Producer
@@ -23,6 +24,7 @@ from barnabas.cluster.monitoring import server
 from barnabas.cluster.monitoring.families import SECTIONS
 from barnabas.cluster.monitoring.text import Family, Page, labels
 from barnabas.storage.disk.flush import System
+from support.certificates import Authority
 from support.limits import at_limit
 from support.real_clusters import eventually
 
@@ -257,3 +259,12 @@ def test_alerts_and_dashboard_use_metrics_that_exist_and_alerts_name_a_place_in_
 def test_the_page_is_current():
     tool = runpy.run_path(str(ROOT / "tools" / "metrics_page.py"))
     assert tool["PAGE"].read_text("utf-8") == tool["page"](), "run python tools/metrics_page.py"
+
+
+def test_a_node_reports_an_expired_certificate_and_shows_its_end(tmp_path):
+    expired = Authority(tmp_path).server(days=-1)
+    listener = {"name": "OLD", "protocol": "SSL", "certificate": expired.certificate, "key": expired.key}
+    with Cluster(brokers=1, metrics=True, listeners=[listener]) as running:
+        eventually(lambda: scrape(running)("barnabas_events_total", event="CertificateProblem") == 1)
+        end = scrape(running)("barnabas_certificate_end_seconds", port="OLD")
+        assert end == load_pem_x509_certificate(Path(expired.certificate).read_bytes()).not_valid_after_utc.timestamp()
