@@ -35,6 +35,17 @@ _FAMILIES = (
     "health", "explain", "trace", "dashboard", "chaos.command", "verify", "simulate.command", "demo", "learn", "bench",
     "completion",
 )  # fmt: skip
+_HEADINGS = {
+    "start here": ("demo", "up", "run", "down", "learn"),
+    "topics and records": ("topic", "produce", "consume", "group", "transaction", "schema", "delete-records"),
+    "watch a cluster": ("dashboard", "health", "ps", "events", "explain", "trace"),
+    "test with faults": ("kill", "restart", "chaos", "simulate", "bench"),
+    "operate a cluster": (
+        "cluster", "node", "container", "broker", "controller", "reassign", "elect-leaders", "verify",
+    ),
+    "security": ("user", "acl", "quota", "access"),
+    "your shell": ("completion",),
+}  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
 _OF_SCRIPTS = {
     "consume": "consume",
@@ -112,6 +123,8 @@ def parser(command: str = "") -> "Parser":
     assert isinstance(commands, Commands), "argparse returns our subclass"
     for family in [_OF_SCRIPTS[command]] if command in _OF_SCRIPTS else _FAMILIES:
         import_module(f".{family}", __package__).register(commands)
+    if command not in _OF_SCRIPTS:
+        top.list_under(commands, _HEADINGS)
     return top
 
 

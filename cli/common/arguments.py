@@ -7,7 +7,7 @@ of commands. Each example is a line `command    what it does`; a test runs all o
 import argparse
 import os
 import socket
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -56,6 +56,15 @@ class Parser(argparse.ArgumentParser):
         """Only the help needs the terminal's width. argparse would ask for it at each option, with slow imports."""
         self.formatter_class = _FORMATTER
         return super().format_help()
+
+    def list_under(self, commands: "Commands", headings: Mapping[str, Sequence[str]]) -> None:
+        """Let the help list the commands under headings, in the given order."""
+        lines = {line.dest: line for line in commands._choices_actions}
+        for group in self._action_groups:
+            group._group_actions = [action for action in group._group_actions if action is not commands]
+        for heading, names in headings.items():
+            self.add_argument_group(heading)._group_actions = [lines.pop(name) for name in names]
+        assert not lines, f"no heading for {sorted(lines)}"
 
     def error(self, message: str) -> NoReturn:
         text = message[:1].lower() + message[1:]

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.main import main
+from barnabas.cli.main import main, parser
 from barnabas.cluster.directory.process_registry import kill, living
 from support.real_clusters import Home, Result, home
 
@@ -52,6 +52,15 @@ def usage(result: Result) -> str:
 
 
 # --- Words ---
+
+
+def test_the_help_lists_each_command_once_under_a_heading_and_the_first_steps_first(capsys) -> None:
+    assert main(["--help"]) == 0
+    text = capsys.readouterr().out
+    listed = re.findall(r"^  ([a-z-]+) ", text.partition("\nstart here:\n")[2], re.MULTILINE)
+    [commands] = [action for action in parser()._actions if action.metavar == "COMMAND"]
+    assert listed[:3] == ["demo", "up", "run"]
+    assert sorted(listed) == sorted(commands.choices)
 
 
 @pytest.mark.parametrize("words", [["--help"], ["up", "--help"], ["topic", "create", "--help"], ["bench", "--help"]])
