@@ -137,6 +137,13 @@ class Coordinator(Actor, ABC, Generic[ShardT]):
         shard = self.shards.get(partition)
         return shard if shard is not None and shard.log.leader_epoch == epoch else None
 
+    def _part(self, start: int) -> tuple[list[ShardT], int]:
+        """Return the shards for one part of a long list, and the start of the next part or -1. See `ListGroups`."""
+        if start < 0:
+            return list(self.shards.values()), -1
+        later = sorted(partition for partition in self.shards if partition.index >= start)
+        return [self.shards[partition] for partition in later[:1]], later[1].index if len(later) > 1 else -1
+
     def _begin(self, term: TermBegan, ctx: Context) -> None:
         self._remove(term.partition, "this broker leads the partition in a newer epoch", ctx)
         shard = self.shards[term.partition] = self._new_shard(term)

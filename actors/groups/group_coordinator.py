@@ -140,7 +140,8 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
         if any(not shard.log.loaded for shard in self.shards.values()):
             reason = "The coordinator is loading groups: try again."
             return GroupsListed(request.id, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, reason=reason)
-        found = [listed for shard in self.shards.values() for listed in shard.listings()]
+        shards, rest = self._part(request.start)
+        found = [listed for shard in shards for listed in shard.listings()]
         states = {state.strip().lower() for state in request.states}
         kinds = {kind.lower() for kind in request.kinds}
         chosen = [
@@ -148,7 +149,7 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
             for listed in found
             if (not states or listed.state.lower() in states) and (not kinds or listed.kind in kinds)
         ]
-        return GroupsListed(request.id, ErrorCode.NONE, sorted(chosen, key=lambda listed: listed.group))
+        return GroupsListed(request.id, ErrorCode.NONE, sorted(chosen, key=lambda listed: listed.group), rest=rest)
 
     def _has_room(self) -> bool:
         return sum(len(shard.groups) for shard in self.shards.values()) < self.settings.max_groups

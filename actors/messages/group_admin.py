@@ -20,6 +20,7 @@ class ListGroups(Message, frozen=True):
     id: int
     states: list[str] = []
     kinds: list[str] = []
+    start: int = -1  # asks for one part of the list: 0, or `rest` of the last answer; -1: for all of it
 
 
 class GroupListing(Part, frozen=True):
@@ -44,6 +45,7 @@ class GroupsListed(Message, frozen=True):
     error: ErrorCode
     groups: list[GroupListing] = []
     reason: str = ""
+    rest: int = -1  # the `start` of the next part; -1: there is none
 
 
 class DescribeGroup(GroupRequest, frozen=True):

@@ -150,6 +150,7 @@ class ListTransactions(Message, frozen=True):
 
     id: int
     states: list[str] = []  # values of `TransactionState`; none: all ids
+    start: int = -1  # asks for one part of the list: 0, or `rest` of the last answer; -1: for all of it
 
 
 class TransactionDescription(Part, frozen=True):
@@ -175,6 +176,7 @@ class TransactionsListed(Message, frozen=True):
     error: ErrorCode
     transactions: list[TransactionDescription] = []
     reason: str = ""
+    rest: int = -1  # the `start` of the next part; -1: there is none
 
 
 # --- At the leader of a partition ---

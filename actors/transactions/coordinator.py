@@ -121,13 +121,14 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         if isinstance(request, ListTransactions):
             self._need_ready(self.shards.values(), ctx)
             wanted = [state for state in TransactionState if not request.states or state.value in request.states]
+            shards, rest = self._part(request.start)
             found = [
                 shard.transactions.describe(name, whole=False)
-                for shard in self.shards.values()
+                for shard in shards
                 for name, one in shard.transactions.by_id.items()
                 if one.state in wanted
             ]
-            ctx.send(sender, TransactionsListed(request.id, ErrorCode.NONE, found))
+            ctx.send(sender, TransactionsListed(request.id, ErrorCode.NONE, found, rest=rest))
             return None
         shard, name = self._shard_for(request, ctx), request.transactional_id
         if name not in shard.transactions.by_id:

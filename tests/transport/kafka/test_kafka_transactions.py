@@ -6,10 +6,13 @@ from contextlib import closing
 import pytest
 
 from barnabas import Cluster
+from barnabas.actors.coordinator.coordinator import Coordinator
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.transactions.coordinator import TransactionCoordinator
 from barnabas.transport.kafka.messages.end_txn import EndTxnRequest
 from barnabas.transport.kafka.messages.init_producer_id import InitProducerIdRequest
+from barnabas.transport.kafka.messages.list_groups import ListGroupsRequest
+from barnabas.transport.kafka.messages.list_transactions import ListTransactionsRequest
 from support.kafka_client import KafkaClient, batch, produce_request
 
 confluent = pytest.importorskip("confluent_kafka")
@@ -242,3 +245,21 @@ def test_a_transaction_goes_on_in_a_topic_that_was_deleted_and_created(cluster, 
     begin(producer, "second", name)
     producer.commit_transaction(TIMEOUT_S)
     assert sorted(read(cluster, name)) == ["first"] * 3 + ["second"] * 3
+
+
+def test_long_lists_are_collected_from_one_shard_at_a_time(monkeypatch):
+    parts, part = [], Coordinator._part
+    monkeypatch.setattr(Coordinator, "_part", lambda *given: parts.append(part(*given)) or parts[-1])
+    names = [f"n{number:02}" for number in range(20)]
+    with Cluster(brokers=1, isolation="thread") as cluster, KafkaClient(cluster.kafka) as client:
+        cluster.create_topic("t", partitions=1)
+        new_producer(cluster, names[0])
+        for name in names:
+            while client.ask(InitProducerIdRequest(name, 60_000)).error_code:
+                pass  # its shard is loading
+            with consumer_of(cluster, name) as consumer:
+                consumer.commit(offsets=[confluent.TopicPartition("t", 0, 0)], asynchronous=False)
+        listed = client.ask(ListTransactionsRequest()).transaction_states
+        assert sorted(found.transactional_id for found in listed) == names
+        assert [found.group_id for found in client.ask(ListGroupsRequest()).groups] == names
+    assert {len(shards) for shards, _ in parts} == {1}

@@ -90,15 +90,21 @@ def _group(name: str, found: GroupDescribed, version: int) -> DescribedGroup:
 
 async def list_groups(request: ListGroupsRequest, context: RequestContext) -> ListGroupsResponse:
     """Return the groups that this broker coordinates. Clients ask every broker."""
-    asked = ListGroups(context.number, request.states_filter, request.types_filter)
-    listed = await context.ask(GROUPS, asked, GroupsListed)
-    groups = listed.groups
+    groups: list[ListedGroup] = []
+    start = 0
+    while start >= 0:
+        asked = ListGroups(context.number, request.states_filter, request.types_filter, start)
+        listed = await context.ask(GROUPS, asked, GroupsListed)
+        if listed.error:
+            return ListGroupsResponse(error_code=known_error(listed))
+        groups += await context.in_slices(
+            ListedGroup(group.group, group.protocol_type, group.state, group.kind) for group in listed.groups
+        )
+        start = listed.rest
+    groups.sort(key=lambda group: group.group_id)
     if not context.may(Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER):
-        groups = await context.describable(ResourceType.GROUP, groups, lambda group: group.group)
-    return ListGroupsResponse(
-        error_code=known_error(listed),
-        groups=[ListedGroup(group.group, group.protocol_type, group.state, group.kind) for group in groups],
-    )
+        groups = await context.describable(ResourceType.GROUP, groups, lambda group: group.group_id)
+    return ListGroupsResponse(groups=groups)
 
 
 async def delete_groups(request: DeleteGroupsRequest, context: RequestContext) -> DeleteGroupsResponse:

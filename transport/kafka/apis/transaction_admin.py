@@ -79,15 +79,21 @@ async def list_transactions(request: ListTransactionsRequest, context: RequestCo
     response = ListTransactionsResponse(unknown_state_filters=sorted(states - KAFKA_STATES))
     if context.view.image.level < ListTransactions.since_level or context.view.topic(TRANSACTIONS) is None:
         return response
-    asked = ListTransactions(context.number, request.state_filters)
-    answer = await context.ask(TRANSACTION_COORDINATOR, asked, TransactionsListed)
-    listed = [
-        ListedTransaction(found.transactional_id, found.producer_id, found.state.value)
-        for found in answer.transactions
-        if (not producers or found.producer_id in producers)
-        and (request.duration_filter < 0 or context.listener.wall - found.started_ms > request.duration_filter)
-    ]
-    response.error_code = known_error(answer)
+    listed: list[ListedTransaction] = []
+    start = 0
+    while start >= 0:
+        asked = ListTransactions(context.number, request.state_filters, start)
+        answer = await context.ask(TRANSACTION_COORDINATOR, asked, TransactionsListed)
+        if answer.error:
+            response.error_code = known_error(answer)
+            return response
+        listed += [
+            ListedTransaction(found.transactional_id, found.producer_id, found.state.value)
+            for found in await context.in_slices(answer.transactions)
+            if (not producers or found.producer_id in producers)
+            and (request.duration_filter < 0 or context.listener.wall - found.started_ms > request.duration_filter)
+        ]
+        start = answer.rest
     response.transaction_states = await context.describable(
         ResourceType.TRANSACTIONAL_ID, listed, lambda found: found.transactional_id
     )
