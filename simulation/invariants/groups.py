@@ -90,6 +90,14 @@ def _belief(host: Host) -> tuple[str, int, Collection[Partition]]:
     return "", JOINING, ()
 
 
+def _may_commit(member: Member, request: CommitOffsets) -> bool:
+    """An earlier epoch is good only for partitions that the member has owned ever since (KIP-1251)."""
+    if member.classic is not None or request.epoch >= member.epoch:
+        return request.epoch == member.epoch
+    kept = {at for at, since in (member.kept_since or {}).items() if since <= request.epoch}
+    return {Partition(*new.partition) for new in request.offsets} <= kept & (member.assigned | member.revoking)
+
+
 class GroupsChecker(Checker):
     """Watches coordinators, members, and the messages between them."""
 
@@ -169,9 +177,7 @@ class GroupsChecker(Checker):
                 return "its static name is another one's" if replaced else ""
             if group is not None and group.consumer is not None and group.consumer.members:
                 known = group.consumer.members.get(request.member)
-                if known is None or known.epoch != request.epoch:
-                    return f"{request.member} is {known}"
-                return ""
+                return "" if known is not None and _may_commit(known, request) else f"{request.member} is {known}"
             if group is not None:
                 return "nobody is in it" if request.epoch >= 0 else ""
         return ""

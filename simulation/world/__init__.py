@@ -28,7 +28,7 @@ from ...actors.messages.envelope import Envelope
 from ...actors.node import Node
 from ...storage.disk.interface import Flushable, FlushTask, JobId, StorageError
 from ...storage.disk.jobs import Job
-from ...storage.disk.memory import Killed
+from ...storage.disk.memory import Killed, MemoryDisk
 from ...transport.codec import Codec
 from .connections import Connections, Network, Perfect, SimulatedConnection
 from .host import EPOCH_WALL_MS, Boot, Clock, Host, Micros
@@ -415,11 +415,12 @@ class World:
             assert node is not None
             result: object = None
             failure: str | None = None
-            reader = host.disk.reader()
+            reader = host.disk.reader() if isinstance(host.disk, MemoryDisk) else None
             try:
-                result = job.run(reader)
+                result = job.run(reader or host.disk)
             except StorageError as error:
-                assert reader.missed is None, f"the job '{job.name}' needs {reader.missed} before it is flushed"
+                missed = reader and reader.missed
+                assert not missed, f"the job '{job.name}' needs {missed} before it is flushed"
                 failure = str(error)
             self.note(f"job {host.name} {job.name} {failure}")
             self.input(host, lambda: node.job_done(job_id, result, failure, *self.times(host)))
