@@ -1,4 +1,4 @@
-"""Generates the page that describes all events: `python -m barnabas.cluster.catalogue > docs/reference/events.md`.
+"""Generates the page that describes all events, for `tools/reference.py`. As a program it prints the page.
 
 Names, fields and sentences come from the event classes in `actors/events/`. A test compares the stored page with
 them, so the page agrees with what the nodes write. The causes are examples.
@@ -19,7 +19,7 @@ from .directory.event_file import LIMIT_BYTES, happened
 PREFACE = """\
 # Events
 
-<!-- Generated: python -m barnabas.cluster.catalogue > docs/reference/events.md -->
+<!-- Generated from the event classes by tools/reference.py. -->
 
 Nodes write an event, with its cause, for each change of state. Each node has a file `DATA/node-ID/events.jsonl` with
 one JSON object per line. `barnabas events` shows the events of all nodes in the order of their times.
@@ -29,7 +29,8 @@ one JSON object per line. `barnabas events` shows the events of all nodes in the
 | `time` | the node's wall clock, UTC, with milliseconds |
 | `ms` | the same in milliseconds since 1970 |
 | `node` | the node that wrote the event |
-| `actor` | its writer: `controller`, `broker`, `groups`, `producer`, `consumer`, `registry`, `time`, `node` |
+| `actor` | its writer: `controller`, `broker`, `groups`, `transactions`, `producer`, `consumer`, \
+`registry`, `time`, `node` |
 | `event` | the name of the event, as on this page |
 | `fields` | the fields that this page lists for the event |
 | `sentence` | what happened, for people |

@@ -1,8 +1,7 @@
-"""Every program in docs/guides/python.md runs and prints what the page says, and the tests in docs/guides/testing.md
-pass.
+"""Every program in the guides to the Python clients runs and prints what its page says, and the manual's tests pass.
 
-The programs of the first page run in order with one cluster, in this process. Those of the second page are test files
-with their own clusters, and run with pytest. Types are checked if mypy is installed.
+The programs run in order with one cluster, in this process. The tests are files with their own clusters, and run with
+pytest. Types are checked if mypy is installed.
 """
 
 from __future__ import annotations
@@ -20,11 +19,10 @@ import pytest
 import barnabas
 from barnabas.client import errors
 from barnabas.client.errors import BarnabasError
-from support.recipes import HARD_TESTS, Recipe, recipes, run, run_tests
+from support.recipes import CLIENT_PAGES, DOCS, HARD_TESTS, TEST_PAGES, Recipe, recipes_of, run, run_tests
 
-DOCS = Path(__file__).resolve().parent.parent / "docs"
-PAGE, TESTING = DOCS / "guides" / "python.md", DOCS / "guides" / "testing.md"
-PROGRAMS = recipes(PAGE)
+PAGE = DOCS / "reference" / "python-options.md"
+PROGRAMS, TESTS = recipes_of(CLIENT_PAGES), recipes_of(TEST_PAGES)
 
 
 @pytest.fixture(scope="module")
@@ -69,6 +67,13 @@ def test_the_page_has_every_error() -> None:
     assert named == sorted(set(kinds) - {"BarnabasError"})
 
 
+def test_no_page_with_a_test_is_left_out() -> None:
+    pages = {
+        page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md") if "```python\n# test_" in page.read_text()
+    }
+    assert pages == set(TEST_PAGES)
+
+
 def test_the_topics_are_made(topics: str) -> None:
     assert topics == PROGRAMS[0].prints
 
@@ -83,8 +88,8 @@ def test_a_program_prints_what_the_page_says(
     assert capsys.readouterr().out == recipe.prints
 
 
-def test_the_tests_of_the_page_about_testing_pass(tmp_path: Path) -> None:
-    found = [recipe for recipe in recipes(TESTING) if recipe.title != HARD_TESTS]
+def test_the_tests_of_the_pages_about_testing_pass(tmp_path: Path) -> None:
+    found = [recipe for recipe in TESTS if recipe.title != HARD_TESTS]
     tests = sum(recipe.code.count("def test_") for recipe in found)
     assert f"\n{tests} passed" in run_tests(found, tmp_path)
 
@@ -92,7 +97,7 @@ def test_the_tests_of_the_page_about_testing_pass(tmp_path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.skipif(importlib.util.find_spec("mypy") is None, reason="mypy is not installed")
 def test_the_programs_have_right_types(tmp_path: Path) -> None:
-    for number, recipe in enumerate([*recipes(PAGE), *recipes(TESTING)]):
+    for number, recipe in enumerate([*PROGRAMS, *TESTS]):
         (tmp_path / f"recipe_{number}.py").write_text(recipe.code)
     words = [sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "."]
     done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, timeout=100, check=False)

@@ -14,6 +14,7 @@ from support.real_clusters import home
 
 ROOT = Path(__file__).resolve().parent.parent
 README = (ROOT / "README.md").read_text("utf-8")
+START = ROOT / "docs" / "start"
 FENCED = re.compile(r"^```(sh|python)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 
 
@@ -44,15 +45,20 @@ def test_the_lines_for_a_project_are_those_of_the_page_and_name_our_python() -> 
     lines = [
         line.partition("  #")[0].strip() for line in [block for block in BLOCKS if block.installs][-1].code.splitlines()
     ]
-    assert set(lines) <= set((ROOT / "docs" / "guides" / "testing.md").read_text("utf-8").splitlines())
+    assert set(lines) <= {line for page in START.glob("*.md") for line in page.read_text("utf-8").splitlines()}
     least = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["requires-python"].removeprefix(">=")
     assert [f"; python_version >= '{least}'" in line for line in lines] == [True, True, False]
 
 
-def test_every_other_block_runs_in_order_in_a_fresh_directory(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "page", [ROOT / "README.md", pytest.param(START / "first-cluster.md", marks=pytest.mark.long)], ids=lambda p: p.name
+)
+def test_every_other_block_runs_in_order_in_a_fresh_directory(page: Path, tmp_path: Path) -> None:
+    blocks = [Block(*found) for found in FENCED.findall(page.read_text("utf-8"))]
+    assert blocks
     with home(tmp_path) as place:
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        for block in BLOCKS:
+        for block in blocks:
             if block.installs:
                 continue
             words = ["bash", "-euo", "pipefail", "-c"] if block.language == "sh" else [sys.executable, "-c"]

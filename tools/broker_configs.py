@@ -1,6 +1,6 @@
-"""Compares the table of broker configs with Apache Kafka, and writes `docs/reference/broker-configs.md` from it.
+"""Compares the table of broker configs with Apache Kafka, and makes its lists for `tools/reference.py`.
 
-python tools/broker_configs.py           # compares with the recorded configs of Kafka, and writes the page
+python tools/broker_configs.py           # compares with the recorded configs of Kafka
 python tools/broker_configs.py --record  # reads them from Kafka's jars first; needs Java 17 and Maven
 """
 
@@ -17,7 +17,6 @@ from barnabas.actors.metadata.broker_config_table import TABLE, TOPIC_NAMES, Row
 from barnabas.bench.apache_kafka import VERSION, class_path
 from barnabas.cluster.config.broker_configs import LIKE_KAFKA_DEFAULTS
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference" / "broker-configs.md"
 RECORDED = Path(__file__).resolve().parent / "kafka_conformance" / "broker-configs.tsv"
 VERSIONS = (VERSION, "3.9.1", "2.8.2")  # the last releases of the older major versions have the removed names
 
@@ -100,26 +99,21 @@ def _like_kafka() -> str:
     return "\n".join(["| config | default | like Kafka |", "| --- | --- | --- |", *rows])
 
 
-def page() -> str:
-    """Return the page with the present lists."""
+def lists() -> dict[str, str]:
+    """Return the generated parts of the page, by the names of their marks."""
     rows = [TABLE[name] for name in sorted(TABLE)]
-    text = PAGE.read_text()
-    for name, content in {
+    return {
         "like Kafka": _like_kafka(),
         "obeyed": _obeyed(row for row in rows if row.verdict is Verdict.OBEYED and not row.node),
         "nodes": _by_reason(row for row in rows if row.node),
         "refused": _by_reason(row for row in rows if row.verdict is Verdict.REFUSED),
         "harmless": _by_reason(row for row in rows if row.verdict is Verdict.HARMLESS),
-    }.items():
-        begin, end = f"<!-- {name} begins: tools/broker_configs.py -->", f"<!-- {name} ends -->"
-        text = f"{text[: text.index(begin)]}{begin}\n\n{content}\n\n{text[text.index(end) :]}"
-    return text
+    }
 
 
 def main(arguments: list[str]) -> int:
     if "--record" in arguments:
         record()
-    PAGE.write_text(page())
     found = problems()
     print(*found, f"{len(recorded())} configs of Kafka: {len(found)} problems", sep="\n")
     return 1 if found else 0

@@ -1,4 +1,4 @@
-"""Writes the table of figures in `docs/guides/chaos.md` from the verdicts of chaos runs.
+"""Writes the table of figures in `docs/internals/chaos-results.md` from the verdicts of chaos runs.
 
     barnabas chaos run NAME --seed 7 --json --out barnabas-chaos/NAME    # for every NAME of `barnabas chaos list`
     python tools/chaos_figures.py barnabas-chaos                         # reads all DIR/*/verdict.json
@@ -17,7 +17,7 @@ import msgspec
 from barnabas.cli.chaos.scenario import load, shipped
 from barnabas.cli.chaos.verdict import RunVerdict
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "guides" / "chaos.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "internals" / "chaos-results.md"
 BEGIN, END = "<!-- the table begins: tools/chaos_figures.py -->", "<!-- the table ends -->"
 HEAD = (
     "scenario", "faults", "acknowledged of sent", "lost", "duplicated", "other anomalies", "noticed, ms",

@@ -1,96 +1,53 @@
-"""Writes docs/reference/python-api.md from the signatures and docstrings of `Admin` and `Cluster`.
+"""Writes all generated pages of the manual, and the generated tables of the other pages.
 
-Signatures come from the source text, so that the page is the same with every version of Python.
+python tools/reference.py          # writes them
+python tools/reference.py --check  # writes nothing, and exits with 1 if a page is out of date
 """
 
-import ast
-import inspect
-from collections.abc import Iterator
+import argparse
+import sys
+from collections.abc import Callable
 from pathlib import Path
 
-from barnabas import Admin, Cluster
+import broker_configs
+from reference_pages import cluster_file, commands, kafka_apis, metrics, python_api
+from reference_pages.markdown import with_parts
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference" / "python-api.md"
-WIDTH = 100
-INTRODUCTION = """# Reference
+from barnabas.cluster import catalogue
 
-The methods of [`Admin`](#admin) and [`Cluster`](#cluster); import both from `barnabas`. [Python](../guides/python.md)
-has examples and explains the errors, and [Testing](../guides/testing.md) shows clusters in tests.
-
-<!-- Generated from the docstrings by tools/reference.py. -->"""
-
-
-def functions(kind: type) -> Iterator[ast.FunctionDef]:
-    """Return the definitions of a class's methods in the order of the source, then those of its base classes."""
-    for base in kind.__mro__[:-1]:
-        [definition] = ast.parse(inspect.getsource(base)).body
-        assert isinstance(definition, ast.ClassDef)
-        yield from (node for node in definition.body if isinstance(node, ast.FunctionDef))
-
-
-def source(node: ast.expr) -> str:
-    """Return an expression as text, with the project's quotation marks."""
-    return ast.unparse(node).replace("'", '"')
+DOCS = Path(__file__).resolve().parent.parent / "docs"
+# A function gets the present text, and returns the current one.
+PAGES: dict[str, Callable[[str], str]] = {
+    "concepts/kafka-compatibility.md": lambda page: with_parts(page, {"the table": kafka_apis.differences()}),
+    "reference/broker-configs.md": lambda page: with_parts(page, broker_configs.lists()),
+    "reference/cluster-file.md": lambda _: cluster_file.page(),
+    "reference/commands.md": lambda _: commands.page(),
+    "reference/events.md": lambda _: catalogue.page(),
+    "reference/kafka-apis.md": lambda page: with_parts(page, {"the table": kafka_apis.table()}),
+    "reference/metrics.md": lambda page: with_parts(page, {"the list": metrics.tables()}),
+    "reference/python-api.md": lambda _: python_api.page(),
+}
 
 
-def annotation(node: ast.expr | None) -> str:
-    """Return a type as text, also if the source has it in quotation marks."""
-    assert node is not None, "public methods have type annotations"
-    return source(node).strip('"')
-
-
-def parameters(kind: type, arguments: ast.arguments) -> list[str]:
-    """Return the parameters of a method, without `self` or `cls`."""
-
-    def one(argument: ast.arg, default: ast.expr | None = None) -> str:
-        if isinstance(default, ast.Name):  # a constant of the module: show its value
-            default = ast.Constant(getattr(inspect.getmodule(kind), default.id))
-        return f"{argument.arg}: {annotation(argument.annotation)}" + (f" = {source(default)}" if default else "")
-
-    positional = arguments.args[1:]
-    defaults = [None] * (len(positional) - len(arguments.defaults)) + arguments.defaults
-    found = [*map(one, positional, defaults)]
-    if arguments.vararg or arguments.kwonlyargs:
-        found.append("*" + (one(arguments.vararg) if arguments.vararg else ""))
-    found += map(one, arguments.kwonlyargs, arguments.kw_defaults)
-    return [*found, f"**{one(arguments.kwarg)}"] if arguments.kwarg else found
-
-
-def signature(kind: type, function: ast.FunctionDef) -> str:
-    """Return a code block that shows how to call a method or constructor, or how to read a property."""
-    decorators = [source(decorator) for decorator in function.decorator_list]
-    name = f"{kind.__name__ if 'classmethod' in decorators else kind.__name__.lower()}.{function.name}"
-    result = f" -> {annotation(function.returns)}"
-    if function.name == "__init__":
-        name, result = kind.__name__, ""
-    listed = parameters(kind, function.args)
-    text = f"{name}({', '.join(listed)}){result}"
-    if "property" in decorators:
-        text = f"{name}: {annotation(function.returns)}"
-    elif len(text) > WIDTH:
-        text = "\n".join([f"{name}(", *(f"    {parameter}," for parameter in listed), f"){result}"])
-    return f"```text\n{text}\n```"
-
-
-def section(kind: type) -> Iterator[str]:
-    """Return the paragraphs about one class."""
-    methods: dict[str, ast.FunctionDef] = {}
-    for function in functions(kind):
-        methods.setdefault(function.name, function)
-    constructor = methods["__init__"]
-    yield from (f"## {kind.__name__}", signature(kind, constructor))
-    yield from filter(None, (inspect.getdoc(kind), ast.get_docstring(constructor)))
-    public = {name: function for name, function in methods.items() if not name.startswith("_")}
-    for name, function in public.items():
-        docstring = ast.get_docstring(function)
-        assert docstring, f"{kind.__name__}.{name} has no docstring"
-        yield from (f"### {kind.__name__}.{name}", signature(kind, function), docstring.strip())
-
-
-def page() -> str:
-    """Return the whole page."""
-    return "\n\n".join([INTRODUCTION, *section(Admin), *section(Cluster)]) + "\n"
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--check", action="store_true", help="write nothing")
+    parser.add_argument("--docs", type=Path, default=DOCS, help="the folder of the manual")
+    arguments = parser.parse_args()
+    stale = False
+    for name, generate in PAGES.items():
+        page = arguments.docs / name
+        present = page.read_text("utf-8")
+        if (current := generate(present)) == present:
+            continue
+        if arguments.check:
+            stale = True
+            print(f"{name} is out of date: run python tools/reference.py")
+        else:
+            page.write_text(current, "utf-8")
+            print(f"wrote {name}")
+    return int(stale)
 
 
 if __name__ == "__main__":
-    PAGE.write_text(page(), "utf-8")
+    sys.exit(main())

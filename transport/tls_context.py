@@ -221,7 +221,7 @@ def _from_pkcs12(path: str, data: bytes, password: str) -> bytes:
         from cryptography.exceptions import UnsupportedAlgorithm
         from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
     except ImportError:
-        raise UnusableFile(f"{path} is not PEM, and PKCS12 needs `pip install 'barnabas[secure]'`") from None
+        raise UnusableFile(f"{path} is not PEM, and PKCS12 needs Barnabas with its extra `secure`") from None
     try:
         store = pkcs12.load_pkcs12(data, password.encode() or None)
     except (ValueError, UnsupportedAlgorithm) as error:

@@ -3,8 +3,8 @@
 A config is obeyed, harmless or refused. One that decides where data lies, how long it stays or who may connect is never
 harmless. Cluster files, options, containers and the admin requests all use this table.
 
-`tools/broker_configs.py` compares names, types and defaults with those of Kafka, and writes
-docs/reference/broker-configs.md.
+`tools/broker_configs.py` compares names, types and defaults with those of Kafka. `tools/reference.py` writes
+docs/reference/broker-configs.md from this table.
 """
 
 from __future__ import annotations

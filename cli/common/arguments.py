@@ -43,6 +43,7 @@ class Parser(argparse.ArgumentParser):
     def __init__(self, *, examples: str = "", notes: str = "", **options: Any) -> None:  # noqa: ANN401  argparse's own
         self.after_stray_word = ""  # advice for a word that is neither an option nor an argument
         self.examples = examples.strip().splitlines()
+        self.notes = notes
         paragraphs = ["examples:\n" + "\n".join(f"  {line.strip()}" for line in self.examples)] if examples else []
         super().__init__(
             epilog="\n\n".join([*paragraphs, notes]) if examples or notes else None,

@@ -34,7 +34,7 @@ def check_switch(config: ClusterConfig, *, opening: bool) -> None:
     elif config.level < 2:
         raise ClusterRefused("a secure cluster needs cluster level 2 for its users: remove `level` from [cluster].")
     elif find_spec("cryptography") is None:
-        raise ClusterRefused("a secure cluster needs cryptography for its certificates: pip install 'barnabas[secure]'")
+        raise ClusterRefused("a secure cluster needs cryptography: install Barnabas with its extra `secure`")
 
 
 def need_secrets(data: Path) -> None:

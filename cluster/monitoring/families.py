@@ -1,4 +1,4 @@
-"""All metrics. The tables of docs/guides/monitoring.md are made from them: `python tools/metrics_page.py`.
+"""All metrics. The tables of docs/reference/metrics.md are made from them: `python tools/reference.py`.
 
 Names with `kafka_` are those that Strimzi's rules give to Kafka's metrics, and for the cluster those of kafka_exporter.
 The docstring of a class is the title of its table.

@@ -64,7 +64,7 @@ def tls_settings(config: ClusterConfig, listener: Listener) -> TlsSettings:
 
 def _tokens(config: ClusterConfig, listener: Listener, log: Callable[[str], None]) -> "TokenCheck":
     if not (find_spec("jwt") and find_spec("cryptography")):
-        raise UnusableFile("OAUTHBEARER needs `pip install 'barnabas[secure]'`")
+        raise UnusableFile("OAUTHBEARER needs PyJWT and cryptography: install Barnabas with its extra `secure`")
     from ...transport.kafka.login.bearer import TokenCheck, signing_keys
 
     path = listener.jwks

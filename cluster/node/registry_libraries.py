@@ -21,4 +21,6 @@ def missing_libraries() -> list[str]:
 def need_libraries() -> None:
     """Raise ClusterRefused if a library is missing."""
     if missing := missing_libraries():
-        raise ClusterRefused(f"the schema registry needs {', '.join(missing)}: pip install 'barnabas[registry]'")
+        raise ClusterRefused(
+            f"the schema registry needs {', '.join(missing)}: install Barnabas with its extra `registry`"
+        )

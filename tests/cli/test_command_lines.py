@@ -178,8 +178,3 @@ def shell(place: Home, line: str) -> "subprocess.CompletedProcess[str]":
         timeout=60,
         check=False,
     )
-
-
-def test_the_page_of_commands_has_a_line_for_each() -> None:
-    page = (Path(__file__).resolve().parents[2] / "docs" / "reference" / "commands.md").read_text("utf-8")
-    assert sorted(re.findall(r"^\| `(barnabas [^`]+)` \|", page, re.MULTILINE)) == sorted(c.prog for c in COMMANDS)

@@ -1,4 +1,4 @@
-"""Producers and consumers from the cluster file. The real clusters run the example of docs/guides/running.md."""
+"""Producers and consumers from the cluster file. Real clusters run the example of docs/reference/workloads.md."""
 
 import json
 import threading
@@ -17,8 +17,8 @@ from barnabas.cluster.config.loading import ConfigError, default_config_path, lo
 from barnabas.cluster.workloads.sequences import HEADER, PartitionCheck, label
 from barnabas.cluster.workloads.status import WorkloadStatus, read_statuses
 
-PAGE = (Path(__file__).parents[2] / "docs" / "guides" / "running.md").read_text()
-EXAMPLE = PAGE.partition("## Producers and consumers")[2].partition("```toml")[2].partition("```")[0]
+PAGE = (Path(__file__).parents[2] / "docs" / "reference" / "workloads.md").read_text()
+EXAMPLE = PAGE.partition("```toml")[2].partition("```")[0]
 
 
 def counts(records):

@@ -32,6 +32,7 @@ from formats.example import DATA, TRANSFERS, ask, contents, leader_epochs, opene
 from formats.public_names import command_lines, command_names, commands, event_names, python_names
 from formats.session import play
 from support.real_clusters import Home, eventually, home
+from support.recipes import CLIENT_PAGES, TEST_PAGES
 
 HERE = Path(__file__).resolve().parent
 FOR_EVER = {"retention.ms": "-1"}
@@ -435,9 +436,10 @@ def write_names(checkout: Path, target: Path) -> None:
 
 def copy_files(checkout: Path, target: Path) -> None:
     """The pages of programs, and all cluster files and scenarios."""
-    for page in ("recipes.md", "python.md", "testing.md"):
-        for found in (checkout / "docs").rglob(page):  # its folder depends on the release
-            shutil.copy(found, target)
+    for name, pages in (("recipes.md", ()), ("python.md", CLIENT_PAGES), ("testing.md", TEST_PAGES)):
+        found = [checkout / "docs" / page for page in (name, *pages)]  # up to 0.3.0 each was one page, directly in docs
+        if texts := [page.read_text("utf-8") for page in found if page.exists()]:
+            (target / name).write_text("\n".join(texts), "utf-8")
     shutil.copytree(checkout / "configs", target / "configs", dirs_exist_ok=True)
 
 

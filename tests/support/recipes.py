@@ -11,7 +11,18 @@ from typing import NamedTuple
 
 FENCED = re.compile(r"^```python\n(?P<code>.*?)^```\n(?:\n```text\n(?P<prints>.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 TITLE = re.compile(r"^## (.+)$", re.MULTILINE)
-HARD_TESTS = "Five hard tests"  # a section of docs/guides/testing.md that has a long test of its own
+HARD_TESTS = "Five hard tests"  # a section of docs/guides/hard-tests.md that has a long test of its own
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+# Their programs run in this order with one cluster.
+CLIENT_PAGES = ("guides/python.md", "guides/python-consumers.md")
+# Their programs are files for pytest.
+TEST_PAGES = (
+    "start/first-test.md",
+    "guides/testing.md",
+    "guides/snapshots.md",
+    "guides/faults.md",
+    "guides/hard-tests.md",
+)
 
 # An installation of a checkout has only the entry points that existed when it was made.
 PLUGIN_INSTALLED = bool(entry_points(group="pytest11", name="barnabas"))
@@ -41,6 +52,11 @@ def recipes(page: Path) -> list[Recipe]:
         line = text.count("\n", 0, block.start("code"))
         found.append(Recipe(page, title, line, block["code"], block["prints"]))
     return found
+
+
+def recipes_of(pages: tuple[str, ...]) -> list[Recipe]:
+    """Return the programs of several pages of the manual."""
+    return [recipe for page in pages for recipe in recipes(DOCS / page)]
 
 
 def run(recipe: Recipe) -> None:

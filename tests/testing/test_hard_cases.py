@@ -1,5 +1,4 @@
-"""The five hard tests of docs/guides/testing.md pass, and each fails for the right reason when its remedy is taken
-out."""
+"""The five tests of docs/guides/hard-tests.md pass, and each fails for the right reason without its remedy."""
 
 import re
 from pathlib import Path
@@ -11,7 +10,7 @@ from support.recipes import HARD_TESTS, PYTEST, recipes
 
 pytestmark = pytest.mark.long
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "testing.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "hard-tests.md"
 # In the order of the page: the remedy, what replaces it, and the assertion that then fails.
 CASES = {
     "a_consumer_survives": ("commit(consumer, message, retries=30)", "pass", "b'before' == b'next'"),

@@ -15,7 +15,7 @@ from support.certificates import Authority
 from support.logins import LIBRARIES, round_trip, settings
 from support.real_clusters import eventually, own_ports
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "containers.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "reference" / "containers.md"
 
 
 def members(kind):

@@ -15,9 +15,8 @@ from barnabas.cluster import cluster as cluster_module
 from barnabas.transport import clock, node_loop
 from support.kafka_client import KafkaClient, batch
 from support.real_clusters import home
-from support.recipes import PYTEST, recipes
+from support.recipes import PYTEST, TEST_PAGES, recipes_of
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "guides" / "testing.md"
 BARNABAS = str(Path(sys.executable).with_name("barnabas"))
 
 
@@ -34,11 +33,11 @@ def call(place, *words):
 
 
 def write_examples(place, conftest):
-    """Write the tests of docs/guides/testing.md, and return their number."""
+    """Write the tests of the manual, and return their number."""
     (place.directory / "conftest.py").write_text(conftest)
-    for recipe in recipes(PAGE):
+    for recipe in recipes_of(TEST_PAGES):
         (place.directory / recipe.code.partition("\n")[0].removeprefix("# ")).write_text(recipe.code)
-    return sum(recipe.code.count("def test_") for recipe in recipes(PAGE))
+    return sum(recipe.code.count("def test_") for recipe in recipes_of(TEST_PAGES))
 
 
 # --- Files and variables ---

@@ -50,9 +50,6 @@ def test_a_kafka_client_at_the_native_port_does_not_fill_the_logs():
         for _ in range(200):
             with KafkaClient(cluster.bootstrap) as client, suppress(ConnectionError):
                 client.tell(ApiVersionsRequest())
-                assert int.from_bytes(client.socket.recv(4), signed=True) in (
-                    0,
-                    -16777216,
-                )  # docs/guides/troubleshooting.md
+                assert int.from_bytes(client.socket.recv(4), signed=True) in (0, -16777216)  # as the manual says
         cluster.create_topic("orders", 1)
         assert sum(log.read_text().count("\n") for log in logs) < before + 50

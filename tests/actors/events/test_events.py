@@ -178,13 +178,6 @@ def unfenced(told: Iterable[RecordedEvent]) -> Iterator[RecordedEvent]:
     return (event for event in told if event.event == "BrokerUnfencedEvent")
 
 
-def test_the_page_of_events_is_up_to_date() -> None:
-    page = Path(__file__).parents[3] / "docs" / "reference" / "events.md"
-    assert page.read_text() == catalogue.page(), (
-        "run `python -m barnabas.cluster.catalogue > docs/reference/events.md`, and read the new events"
-    )
-
-
 @pytest.mark.parametrize("kind", catalogue.events(), ids=lambda kind: str(kind.__name__))
 def test_every_event_has_a_sentence_and_says_what_it_means(kind: type) -> None:
     shown = catalogue.example(kind)

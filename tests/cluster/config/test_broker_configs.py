@@ -27,10 +27,6 @@ def test_the_table_has_every_config_of_kafka_with_its_type_and_default():
     assert TOOL["problems"]() == []
 
 
-def test_the_page_is_current():
-    assert TOOL["page"]() == TOOL["PAGE"].read_text(), "run python tools/broker_configs.py"
-
-
 def test_every_default_of_kafka_is_accepted_alone_and_together():
     defaults = {name: text or "" for name, (_, text, _) in TOOL["recorded"]().items() if not TABLE[name].node}
     for name, text in defaults.items():

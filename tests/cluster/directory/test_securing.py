@@ -116,7 +116,7 @@ def test_a_start_names_what_a_secure_cluster_lacks(config, monkeypatch):
     with pytest.raises(Exception, match="level 2"):
         prepare(config.with_level(1))
     monkeypatch.setattr(securing, "find_spec", lambda name: None)
-    with pytest.raises(ClusterRefused, match=r"pip install 'barnabas\[secure\]'"):
+    with pytest.raises(ClusterRefused, match="install Barnabas with its extra `secure`"):
         prepare(config)
 
 

@@ -3,7 +3,6 @@
 import json
 import random
 import re
-import runpy
 import socket
 import threading
 from contextlib import ExitStack, closing, suppress
@@ -254,11 +253,6 @@ def test_alerts_and_dashboard_use_metrics_that_exist_and_alerts_name_a_place_in_
     titles = re.findall(r"^## (.*)$", (ROOT / "docs/guides/troubleshooting.md").read_text("utf-8"), re.MULTILINE)
     places = {f"docs/guides/troubleshooting.md#{title.lower().replace(' ', '-')}" for title in titles}
     assert {rule["annotations"]["runbook"] for rule in group["rules"]} <= places
-
-
-def test_the_page_is_current():
-    tool = runpy.run_path(str(ROOT / "tools" / "metrics_page.py"))
-    assert tool["PAGE"].read_text("utf-8") == tool["page"](), "run python tools/metrics_page.py"
 
 
 def test_a_node_reports_an_expired_certificate_and_shows_its_end(tmp_path):

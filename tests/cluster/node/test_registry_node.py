@@ -148,7 +148,7 @@ def test_a_level_that_the_data_directory_pins_refuses_a_registry(tmp_path):
 
 def test_missing_libraries_get_one_sentence_before_anything_is_stored(tmp_path, monkeypatch):
     monkeypatch.setattr(registry_libraries, "MODULES", {"h11": "h11", "absent": "no_such.library"})
-    with pytest.raises(ClusterRefused, match=r"needs absent: pip install 'barnabas\[registry\]'$"):
+    with pytest.raises(ClusterRefused, match=r"needs absent: install Barnabas with its extra `registry`$"):
         Cluster(1, registry=True, data=tmp_path).start()
     assert list(tmp_path.iterdir()) == []
 
