@@ -3,6 +3,8 @@
 import fcntl
 import os
 import socket
+from collections.abc import Iterator
+from contextlib import contextmanager
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -63,8 +65,7 @@ def make_secrets(config: ClusterConfig, hosts: tuple[str, ...] = ()) -> None:
         lock = os.open(files.directory, os.O_RDONLY)
     except OSError as error:
         raise ClusterRefused(f"{files.directory} cannot be made: {(error.strerror or 'impossible').lower()}.") from None
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # several nodes may start from one data directory
+    with _holding(lock):
         for path in (files.data, files.directory, *files.directory.iterdir()):
             keep_private(path)  # a copy may have lost its modes
         if not files.cluster_key.exists():
@@ -75,9 +76,17 @@ def make_secrets(config: ClusterConfig, hosts: tuple[str, ...] = ()) -> None:
             make_authority(files, config.cluster.name)
         renew_server(files, config.cluster.name, _hosts(config, hosts))
         os.fsync(lock)
+    cluster_keys(files.data)
+
+
+@contextmanager
+def _holding(lock: int) -> Iterator[None]:
+    """Lock the open directory of the secrets, and close it at the end. Several nodes may share one data directory."""
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
     finally:
         os.close(lock)
-    cluster_keys(files.data)
 
 
 def secure_directories(formatted: FormattedCluster) -> None:
@@ -97,12 +106,8 @@ def renew_certificate(formatted: FormattedCluster) -> None:
 
     config = formatted.config
     files = SecretFiles(Path(config.cluster.data).absolute())
-    lock = os.open(files.directory, os.O_RDONLY)
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with _holding(os.open(files.directory, os.O_RDONLY)):
         renew_server(files, config.cluster.name, _hosts(config, _places(formatted)))
-    finally:
-        os.close(lock)
 
 
 def _places(formatted: FormattedCluster) -> tuple[str, ...]:
