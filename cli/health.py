@@ -136,16 +136,20 @@ def _check_first_topic(admin: "Admin", cluster: "Described", unusable: dict[int,
     """Without topics, a cluster takes writes if a topic with the defaults could be created, and would take them."""
     from ..client.errors import NotAuthorized
 
+    able = sum(not each.fenced and each.broker not in unusable for each in cluster.brokers)
     try:
         defaults = {each.name: each.value for each in admin.describe_broker_configs(timeout=timeout)}
-        replicas, in_sync = int(defaults["default.replication.factor"]), int(defaults["min.insync.replicas"])
     except NotAuthorized:
-        replicas = in_sync = len(cluster.brokers)  # as in `_least_in_sync`
-    able = sum(not each.fenced and each.broker not in unusable for each in cluster.brokers)
+        if able == len(cluster.brokers):
+            return
+        sentence = "brokers are missing, and only a user with DESCRIBE_CONFIGS sees whether enough are left"
+        raise Unhealthy("; ".join([sentence, *unusable.values()])) from None
+    replicas = int(defaults["default.replication.factor"])
+    in_sync = min(int(defaults["min.insync.replicas"]), replicas)
     if len(cluster.brokers) < replicas:
         raise Unhealthy(f"a new topic needs {replicas} brokers, and the cluster knows {len(cluster.brokers)}")
-    if able < min(in_sync, replicas):
-        sentence = f"a new topic needs {min(in_sync, replicas)} brokers for a write, and has {able}"
+    if able < in_sync:
+        sentence = f"a new topic needs {in_sync} brokers for a write, and has {able}"
         raise Unhealthy("; ".join([sentence, *unusable.values()]))
 
 

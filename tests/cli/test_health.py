@@ -12,6 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from barnabas import Cluster
+from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.describe_cluster import (
     PartitionDescription,
     TopicDescription,
@@ -20,6 +21,7 @@ from barnabas.actors.messages.troubles import Trouble
 from barnabas.cli import health
 from barnabas.cli.main import main
 from barnabas.cli.topic_sizes import size_text
+from barnabas.client.errors import NotAuthorized
 from barnabas.cluster import catalogue
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.monitoring.json_log import ERRORS, WARNINGS
@@ -133,6 +135,22 @@ def test_a_cluster_without_topics_is_healthy_if_a_new_one_would_take_writes(
 ):
     brokers = [replace(each, fenced=each.broker > serving) for each in described.brokers[:known]]
     answers = Answers(replace(described, brokers=brokers), (), hung)
+    monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(answers))
+    assert main(["health"]) == line.startswith("unhealthy")
+    assert capsys.readouterr().out.startswith(line)
+
+
+@pytest.mark.parametrize(
+    ("serving", "line"),
+    [(4, "healthy: 4 of 4"), (3, "unhealthy: brokers are missing, and only a user with DESCRIBE_CONFIGS sees")],
+)
+def test_a_user_who_may_not_see_the_defaults_needs_all_brokers(described, monkeypatch, capsys, serving, line):
+    def refuse(timeout):
+        raise NotAuthorized("no ACL allows it", ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+
+    brokers = [replace(each, fenced=each.broker > serving) for each in described.brokers]
+    answers = Answers(replace(described, brokers=brokers), ())
+    answers.describe_broker_configs = refuse
     monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(answers))
     assert main(["health"]) == line.startswith("unhealthy")
     assert capsys.readouterr().out.startswith(line)
