@@ -136,8 +136,20 @@ def g5_stranger(calm: Calm) -> None:
     _commit(calm, "stranger", 3)
 
 
+def _commit_late(calm: Calm, *, owns: bool, got_epochs_ago: int) -> None:
+    """A member commits in its previous epoch. That is valid only for a partition that it has owned since then."""
+    epoch, partition = calm.member(calm.first).epoch, calm.partition()
+    assigned = frozenset([partition] if owns else [])
+    calm.put(calm.first, assigned=assigned, kept_since={partition: epoch - got_epochs_ago})
+    _commit(calm, calm.first, epoch - 1)
+
+
 def g5_late(calm: Calm) -> None:
-    _commit(calm, calm.first, calm.member(calm.first).epoch - 1)
+    _commit_late(calm, owns=True, got_epochs_ago=0)
+
+
+def g5_lost(calm: Calm) -> None:
+    _commit_late(calm, owns=False, got_epochs_ago=1)
 
 
 def g5_outsider(calm: Calm) -> None:
@@ -205,7 +217,7 @@ def gl2(calm: Calm) -> None:
 
 FORGERIES: tuple[Callable[[Calm], None], ...] = (
     g1, g2, g3_twice, g3_nobody, g3_unwanted, g4_reached, g4_told, g4_believed, g5_stranger, g5_late, g5_outsider,
-    g6_not_written, g6_forgotten, g6_another, g6_again, g7, g8_members, g8_words, g9, gl2,
+    g5_lost, g6_not_written, g6_forgotten, g6_another, g6_again, g7, g8_members, g8_words, g9, gl2,
 )  # fmt: skip
 
 
