@@ -220,8 +220,14 @@ def test_an_epoch_at_its_limit_becomes_a_new_producer_id(monkeypatch):
         assert read(cluster, "t", partitions=[0]) == list("abcd")
 
 
-def test_a_commit_after_the_timeout_is_fenced_under_kip_890():
-    with Cluster(brokers=1, isolation="thread", faults="allowed") as cluster, KafkaClient(cluster.kafka) as client:
+@pytest.mark.parametrize(
+    ("like", "error"), [("barnabas", ErrorCode.PRODUCER_FENCED), ("kafka", ErrorCode.INVALID_TXN_STATE)]
+)
+def test_a_commit_after_the_timeout_is_refused_under_kip_890(like, error):
+    with (
+        Cluster(brokers=1, isolation="thread", faults="allowed", like=like) as cluster,
+        KafkaClient(cluster.kafka) as client,
+    ):
         cluster.create_topic("t", partitions=1)
         new_producer(cluster, "t")
         given = client.ask(InitProducerIdRequest("t", 60_000))
@@ -231,7 +237,7 @@ def test_a_commit_after_the_timeout_is_fenced_under_kip_890():
         request.transactional_id = "t"
         assert not client.ask(request, 12).responses[0].partition_responses[0].error_code
         cluster.advance(seconds=61)
-        assert client.ask(EndTxnRequest("t", producer_id, epoch, True), 5).error_code == ErrorCode.PRODUCER_FENCED
+        assert client.ask(EndTxnRequest("t", producer_id, epoch, True), 5).error_code == error
 
 
 def test_a_transaction_goes_on_in_a_topic_that_was_deleted_and_created(cluster, name):

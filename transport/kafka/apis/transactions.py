@@ -155,7 +155,8 @@ async def _ask(request: TransactionRequest, context: RequestContext) -> tuple[Er
     if answer.error is ErrorCode.NONE:
         return answer.error, answer.producer_id, answer.producer_epoch
     error = answer.error
-    if error is ErrorCode.INVALID_TXN_STATE and answer.producer_id >= 0:  # a commit after a timeout (KAFKA-20785)
+    timed_out = error is ErrorCode.INVALID_TXN_STATE and answer.producer_id >= 0
+    if timed_out and not context.view.image.like_kafka:  # KAFKA-20785, which Kafka 4.4.0 lacks
         error = ErrorCode.PRODUCER_FENCED
     context.listener.refusals.note(context.header, request.transactional_id, error, answer.reason)
     return _known_error(error, context.header), -1, -1
