@@ -33,7 +33,7 @@ def python_names() -> dict[str, Any]:
 
 
 def exports(name: str) -> list[str]:
-    """What a module defines, and what it imports `as` itself, which says that it is meant for others."""
+    """Return the names that a module defines, or imports `as` themselves to mark them as public."""
     module = import_module(name)
     tree = ast.parse(Path(inspect.getsourcefile(module) or "").read_text("utf-8"))
     found = {
@@ -57,7 +57,7 @@ def _names_of(value: object) -> dict[str, Any]:
 
 
 def methods(of: type) -> dict[str, dict[str, Any]]:
-    """What each public method takes, and the fields of what it returns."""
+    """Return the arguments of each public method, and the fields of its result."""
     found = {}
     for name, value in inspect.getmembers(of, inspect.isfunction):
         if not name.startswith("_") or name == "__init__":
@@ -148,7 +148,7 @@ def command_lines(page: str) -> list[str]:
 
 
 def missing(released: Any, now: Any, at: str = "") -> list[str]:
-    """What the release has and this version has not, a line each: a name, or what stands under it.
+    """Return a line for each name, or entry under a name, that the release has and this version lacks.
 
     None in the release stands for anything.
     """

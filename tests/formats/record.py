@@ -202,7 +202,7 @@ def write_readings(place: Home, bootstrap: str) -> None:
 
 
 def write_mail(bootstrap: str) -> None:
-    """What a record may be: without a key, without a value, empty, not ASCII, not UTF-8, with the same header twice."""
+    """Write unusual records: without a key or a value, empty, not ASCII, not UTF-8, with the same header twice."""
     with Producer(bootstrap, linger_ms=0) as producer:
         rows: list[tuple[bytes | str | None, bytes | str | None, list[tuple[str, bytes | None]]]] = [
             ("hello", "ada", []),
@@ -372,7 +372,7 @@ def write_killed(place: Home) -> dict[str, Any]:
 
 
 def must(place: Home, *words: object) -> str:
-    """Run a command that has to succeed; what it prints."""
+    """Run a command that must succeed, and return its output."""
     done = place.barnabas(*words, timeout=120)
     assert done.code == 0, f"{words}: {done}"
     return done.out

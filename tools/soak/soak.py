@@ -7,8 +7,7 @@ writes numbered records, and one consumer checks each of them (`ledger`). Meanwh
 transactional ids and schemas come and go (`churn`). Every minute node 2 or node 3 is killed and started again.
 
 The tool prints memory, descriptors and disk of each node twice a minute. The exit code is 1 if a record is lost or
-doubled, if a kind of churn never succeeds, or if node 1 or the registry grows by 3 % in the last four ninths of the
-run.
+doubled, if a kind of churn mostly fails, or if node 1 or the registry grows by 3 % in the last four ninths of the run.
 """
 
 from __future__ import annotations
