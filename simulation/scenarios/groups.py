@@ -171,7 +171,11 @@ def an_old_coordinator_and_its_listener(stage: GroupStage) -> None:
 
 def a_member_that_slept(stage: GroupStage) -> None:
     """A member is paused until its partitions are assigned to other members. Then it commits its old positions."""
+    stage.silence("m1", stage.leader)  # so its next commit is new to the coordinator, and no repetition
+    stage.wait(0.1)
     stage.world.pause("m1", 5_000_000)
+    stage.until(lambda: stage.stable(GROUP, 2))
+    stage.mend()
     stage.wait(7)
 
 
