@@ -61,17 +61,23 @@ def run_health(arguments: argparse.Namespace) -> int:
 
 
 def _of_node(arguments: argparse.Namespace) -> str:
-    from http.client import HTTPConnection, HTTPException
+    from http.client import HTTPConnection, HTTPException, HTTPSConnection
+    from ssl import create_default_context
 
     from ..cluster.directory.discovery import existing
+    from ..cluster.directory.secret_files import SecretFiles
 
-    node = next((node for node in existing(data_of(arguments)).config.nodes if node.id == arguments.node), None)
+    formatted = existing(data_of(arguments))
+    node = next((node for node in formatted.config.nodes if node.id == arguments.node), None)
     if node is None:
         raise WrongUsage(f"the cluster has no node {arguments.node}")
     if node.metrics_endpoint is None:
         raise WrongUsage(f"--node asks at the port for metrics, and node {node.id} has none: give it `metrics`")
     connection = HTTPConnection(node.metrics_endpoint.from_here.plain, timeout=arguments.timeout)
     try:
+        if formatted.config.cluster.metrics_security != "none":
+            trust = create_default_context(cafile=SecretFiles(formatted.directory).authority)
+            connection = HTTPSConnection(connection.host, connection.port, timeout=arguments.timeout, context=trust)
         connection.request("GET", "/health/ready")
         response = connection.getresponse()
         state = response.read(1_000).decode(errors="replace").strip()

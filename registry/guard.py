@@ -54,7 +54,8 @@ class _Brokers(AsyncAdmin):
 class Guard:
     """Create it on the node's event loop. `access` has the cluster's key."""
 
-    def __init__(self, access: Access, refusals: AccessRefusals) -> None:
+    def __init__(self, access: Access, refusals: AccessRefusals, port: str = "schema registry") -> None:
+        self._port = port
         self._brokers, self._refusals = _Brokers(access), refusals
         self._own = own_login(access)
         self._key = secrets.token_bytes(32)
@@ -81,6 +82,16 @@ class Guard:
             await self._check(name, password, request.host)
         return partial(self._permit, name, request.host)
 
+    async def admit_observer(self, request: Request) -> None:
+        """Raise RegistryError unless the client logs in and may describe the cluster."""
+        if await self.admit(request) is not None:
+            name = (_basic_login(request.authorization) or b"").partition(b":")[0].decode(errors="replace")
+            user, host = f"User:{name}", request.host
+            asking = self._brokers.explain_access(user, "describe", host=host, timeout=PATIENCE_S)
+            if not (verdict := await _answer(asking)).allowed:
+                self._refusals.report("operation", user, host, f"{self._port}: {verdict.sentence.removesuffix('.')}")
+                raise RegistryError(Code.FORBIDDEN, "The user needs DESCRIBE on the cluster.")
+
     async def _is_remembered(self, name: str, password: bytes, host: str) -> bool:
         digest, proof, now = self._digest(password), self._proofs.get((name, host)), monotonic()
         if proof is None or not hmac.compare_digest(digest, proof.digest):
@@ -94,7 +105,7 @@ class Guard:
 
     async def _check(self, name: str, password: bytes, host: str) -> None:
         if self._checks >= MAX_CHECKS:
-            self._refusals.report("login", "", host, f"schema registry: {MAX_CHECKS} passwords wait for their check")
+            self._refusals.report("login", "", host, f"{self._port}: {MAX_CHECKS} passwords wait for their check")
             raise RegistryError(Code.UNAVAILABLE, "The registry has too many logins at once: try again.")
         self._checks += 1
         asked = monotonic()
@@ -115,7 +126,7 @@ class Guard:
         return hmac.digest(self._key, password, "sha256")
 
     def _unauthorized(self, name: str, host: str, cause: str) -> RegistryError:
-        self._refusals.report("login", name and f"User:{name}", host, f"schema registry: {cause}")
+        self._refusals.report("login", name and f"User:{name}", host, f"{self._port}: {cause}")
         return RegistryError(Code.UNAUTHORIZED, "Unauthorized")
 
     async def _permit(self, name: str, host: str, subject: str | None) -> None:
@@ -126,7 +137,7 @@ class Guard:
             if (verdict := await _answer(asking)).allowed:
                 return
             reasons.append(verdict.sentence.removesuffix("."))
-        self._refusals.report("operation", f"User:{name}", host, f"schema registry: {reasons[0]}")
+        self._refusals.report("operation", f"User:{name}", host, f"{self._port}: {reasons[0]}")
         needed = " or ".join(map(repr, topics))
         raise RegistryError(Code.FORBIDDEN, f"User is denied this change: it needs WRITE on the topic {needed}.")
 

@@ -26,8 +26,9 @@ class HttpsServer(HttpServer):
         log: Callable[[str], None],
         context: Callable[[], ssl.SSLContext],
         refused: Callable[[str, str], None],
+        max_connections: int | None = None,
     ) -> None:
-        super().__init__(handle, refusal, max_body, log)
+        super().__init__(handle, refusal, max_body, log, max_connections)
         self.context, self.refused = context, refused
         self.handshakes = Handshakes()
 

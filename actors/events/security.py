@@ -83,7 +83,8 @@ class EventWithheld(Event, frozen=True):
 class CertificateProblem(Event, frozen=True):
     """The certificate of a port is not valid or ends within 14 days, or the node cannot use or make its successor.
 
-    `port` is the name of a listener, or `registry`. The certificate in use `ends` at this time, in ms since 1970.
+    `port` is the name of a listener, `registry` or `metrics`. The certificate in use `ends` at this time, in ms
+    since 1970.
     """
 
     port: str

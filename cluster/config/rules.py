@@ -87,6 +87,8 @@ def _registry(config: ClusterConfig) -> Iterator[Problem]:
 
 
 def _metrics(config: ClusterConfig) -> Iterator[Problem]:
+    if config.cluster.metrics_security != "none" and not config.cluster.secure:
+        yield Problem(("cluster", "metrics_security"), "[cluster] has `metrics_security`, expected `secure = true` too")
     for index, node in enumerate(config.nodes):
         if node.metrics is not None and node.is_client:
             text = f"`metrics` in [[node]] is given to a {node.actors[0]}, expected a broker or a controller"

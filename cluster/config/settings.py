@@ -79,6 +79,7 @@ GroupName = Annotated[str, Meta(min_length=1, max_length=255, description="a str
 Rate = Annotated[float, Meta(gt=0, le=1e9, description="a number of records a second, above 0")]
 Seconds = Annotated[float, Meta(gt=0, le=1e9, description="a number of seconds above 0")]
 Whole = Annotated[int, Meta(ge=0, le=2**63 - 1, description="a whole number, at least 0")]
+MetricsSecurity = Literal["none", "tls", "login"]
 Acks = Literal["all", 0, 1]
 SECRET = {"secret": True}  # no error message shows such a value
 Secret = Annotated[str, Meta(min_length=1, description="a string that is not empty", extra=SECRET)]
@@ -102,6 +103,7 @@ class ClusterOptions(Struct, frozen=True, forbid_unknown_fields=True):
     level: Level = "newest"  # a number pins the cluster level: a start does not raise the level above it
     like: Like = "barnabas"  # "kafka": the defaults and bounds of Apache Kafka, see `broker_configs.with_like`
     secure: Flag = False  # CURVE between nodes, SASL_SSL for Kafka clients, and ACLs that deny by default
+    metrics_security: MetricsSecurity = "none"  # of a secure cluster; "login" includes "tls"
 
 
 class TopicDefaults(Struct, frozen=True, forbid_unknown_fields=True):

@@ -16,7 +16,7 @@ from ...storage.disk.full_sync import full_sync
 from ..config.link_ports import LinkPorts
 from ..config.listeners import listeners_of
 from ..config.ports import asked_again
-from ..config.settings import ClusterConfig, Level, Like, NodeConfig, Topic
+from ..config.settings import ClusterConfig, Level, Like, MetricsSecurity, NodeConfig, Topic
 from ..config.settings import Listener as Listener  # release 0.2.0 defines it here
 from .listener_secrets import path_of, store_secrets, with_secrets
 
@@ -96,7 +96,8 @@ class FormattedCluster(msgspec.Struct, frozen=True):
     def metrics(self) -> dict[int, str]:
         """The URL of each node that serves metrics, by its id."""
         found = {node.id: node.metrics_endpoint for node in self.config.nodes}
-        return {node: f"http://{at.from_here.plain}" for node, at in found.items() if at is not None}
+        scheme = "http" if self.config.cluster.metrics_security == "none" else "https"
+        return {node: f"{scheme}://{at.from_here.plain}" for node, at in found.items() if at is not None}
 
     @property
     def registry(self) -> str | None:
@@ -140,6 +141,8 @@ class _Outside(msgspec.Struct):
     pinned_level: Level = "newest"  # `level` of [cluster]
     topics: tuple[Topic, ...] = ()
     like: Like = "barnabas"
+    metrics_security: MetricsSecurity = "none"
+    protected_metrics: dict[int, str] = {}  # `metrics` by node; release 0.3.0 would serve them without protection
     broker_configs: dict[str, str] = {}  # `given` of [broker]
 
 
@@ -166,8 +169,9 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
     moved = str(directory.absolute())  # the user may have moved the whole directory
     config = replace(
         formatted.config,
+        nodes=tuple(replace(n, metrics=outside.protected_metrics.get(n.id, n.metrics)) for n in formatted.config.nodes),
         topics=outside.topics,
-        cluster=replace(formatted.config.cluster, like=outside.like),
+        cluster=replace(formatted.config.cluster, like=outside.like, metrics_security=outside.metrics_security),
         broker=replace(formatted.config.broker, given=outside.broker_configs),
     )
     config = config.with_data(moved).with_level(outside.pinned_level)
@@ -187,6 +191,9 @@ def write_formatted(formatted: FormattedCluster) -> None:
     content = msgspec.to_builtins(public, str_keys=True)
     content["pinned_level"] = content["config"]["cluster"].pop("level")
     content["like"] = content["config"]["cluster"].pop("like")
+    if (protection := content["config"]["cluster"].pop("metrics_security")) != "none":
+        content["metrics_security"] = protection
+        content["protected_metrics"] = {str(node.id): node.metrics for node in formatted.config.nodes if node.metrics}
     if not formatted.config.cluster.secure:
         del content["config"]["cluster"]["secure"]  # release 0.2.0 refuses the key, and so never opens a secure cluster
     content["broker_configs"] = content["config"]["broker"].pop("given")
@@ -196,7 +203,7 @@ def write_formatted(formatted: FormattedCluster) -> None:
             del node["http"]  # release 0.2.0 refuses the key
         if not node["listener"]:
             del node["listener"]  # this one too
-        if node["metrics"] is None:
+        if node["metrics"] is None or protection != "none":
             del node["metrics"]
     data = msgspec.json.format(msgspec.json.encode(content)) + b"\n"
     _write(formatted.directory / RUNTIME_FILE, data)

@@ -8,17 +8,24 @@ import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
+from typing import TYPE_CHECKING
 
+from ...actors.access_refusals import AccessRefusals
 from ...actors.node import Node
 from ...client.errors import BarnabasError
 from ...transport.clock import monotonic
 from ...transport.http_server import HttpServer, Request, Response
 from ...transport.zmq_sockets.send_budget import Counters
-from ..directory.layout import FormattedCluster
+from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.own_secrets import own_access
+from ..directory.secret_files import SecretFiles
 from .health import why_not_ready
 from .node_metrics import NodeMetrics
 from .text import CONTENT_TYPE
+
+if TYPE_CHECKING:
+    from ...registry.guard import Guard
+    from ...transport.tls_context import ServerContexts
 
 MAX_CONNECTIONS = 32  # a node has a few scrapers and probes, and its descriptors are for its clients
 MAX_WAITING = 16  # for the metrics of the cluster, which may take seconds; the other connections are left for probes
@@ -37,7 +44,13 @@ class MetricsServer:
     _messages: Counters
 
     def __init__(
-        self, formatted: FormattedCluster, address: str, node: Node, metrics: NodeMetrics, log: Callable[[str], None]
+        self,
+        formatted: FormattedCluster,
+        address: str,
+        node: Node,
+        metrics: NodeMetrics,
+        log: Callable[[str], None],
+        refusals: AccessRefusals,
     ) -> None:
         self.metrics = metrics
         self._node = node
@@ -47,16 +60,41 @@ class MetricsServer:
         self._cluster_at = 0.0  # its end
         self._waiting = 0  # requests for it
         self._starting: asyncio.Task[None] | None = None
-        self._server = HttpServer(self._handle, _text, 0, log, MAX_CONNECTIONS)
+        self._refusals = refusals
+        self._guard: Guard | None = None  # None: the port needs no login
+        self._guarding: asyncio.Task[None] | None = None
+        self.contexts: ServerContexts | None = None
+        plain = formatted.config.cluster.metrics_security == "none"
+        self._server = HttpServer(self._handle, _text, 0, log, MAX_CONNECTIONS) if plain else self._with_tls(log)
         self._server.bind(address)
+
+    def _with_tls(self, log: Callable[[str], None]) -> HttpServer:
+        from ...transport.changing_files import UnusableFile
+        from ...transport.https_server import HttpsServer
+        from ...transport.tls_context import TlsSettings, server_contexts
+
+        def refused(host: str, cause: str) -> None:
+            self._refusals.report("handshake", "", host, f"metrics: {cause}")
+
+        settings = TlsSettings(str(SecretFiles(self._formatted.directory).server))
+        try:
+            self.contexts = server_contexts(settings, "the port for metrics", log)
+        except UnusableFile as error:
+            raise ClusterRefused(f"the port for metrics cannot start: {error}.") from None
+        return HttpsServer(self._handle, _text, 0, log, self.contexts.current, refused, MAX_CONNECTIONS)
 
     def start(self, messages: Counters) -> None:
         self._messages = messages
+        if self._formatted.config.cluster.metrics_security == "login":
+            from ...registry import guard
+
+            self._guard = guard.Guard(own_access(self._formatted), self._refusals, "metrics")
+            self._guarding = asyncio.create_task(self._guard.keep_open())
         self._starting = asyncio.create_task(self._server.start())
 
     def stop(self) -> None:
-        if self._starting is not None:
-            self._starting.cancel()
+        for task in filter(None, (self._starting, self._guarding)):
+            task.cancel()
         self.close()
 
     def close(self) -> None:
@@ -73,6 +111,8 @@ class MetricsServer:
         if path == "/health/ready":
             why = why_not_ready(self._node)
             return _text(503, f"not ready: {why}") if why else _text(200, "ready")
+        if self._guard is not None and (refusal := await _refusal(self._guard, request)):
+            return refusal
         if path == "/metrics/cluster":
             return await self._of_cluster()
         async with self._one_scrape:
@@ -108,6 +148,20 @@ class MetricsServer:
             return
         self._cluster_at = monotonic()
         result.set_result(response)
+
+
+async def _refusal(guard: Guard, request: Request) -> Response | None:
+    from ...registry.errors import Code, RegistryError
+
+    try:
+        await guard.admit_observer(request)
+    except RegistryError as error:
+        if error.code is Code.UNAUTHORIZED:
+            return _text(401, "Unauthorized")._replace(headers=(("WWW-Authenticate", 'Basic realm="metrics"'),))
+        if error.code is Code.FORBIDDEN:
+            return _text(403, str(error))
+        return _text(503, "The login cannot be checked now: try again.")
+    return None
 
 
 def _text(status: int, sentence: str) -> Response:

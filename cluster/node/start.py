@@ -147,7 +147,10 @@ def opened_node(
 
             counting = node_metrics.Counting(listeners, refusals, meter, lambda: slow_inputs.count, certificates)
             metrics = node_metrics.NodeMetrics(formatted, node_id, made, counting)
-            monitor = stack.enter_context(closing(server.MetricsServer(formatted, node.metrics, made, metrics, log)))
+            monitor = stack.enter_context(
+                closing(server.MetricsServer(formatted, node.metrics, made, metrics, log, refusals))
+            )
+            certificates |= {"metrics": monitor.contexts} if monitor.contexts else {}
         node_loop = NodeLoop(
             made,
             bind=place.bind,

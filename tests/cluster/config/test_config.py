@@ -229,7 +229,7 @@ REFUSALS = {
     "a_strange_key_is_answered_with_those_there_are": (
         "[cluster]\nzookeeper = 'here'\n" + ONE_NODE,
         "c.toml, line 2: unknown key `zookeeper` in [cluster], expected one of: `data`, `faults`, `insecure`, "
-        "`level`, `like`, `links`, `name`, `restart`, `secure`.",
+        "`level`, `like`, `links`, `metrics_security`, `name`, `restart`, `secure`.",
     ),
     "a_misspelt_table_is_answered_with_the_right_one": (
         ONE_NODE + "[timings]\n",
