@@ -27,7 +27,8 @@ def register(commands: Commands) -> None:
             barnabas health --node 2 --wait 60       until node 2 is ready; it needs `metrics`
         """,
         notes="The exit code is 0 only if the controllers have a majority, and every partition has a leader that\n"
-        "serves, and enough replicas in sync whose disks have room and flush. Each broker flushes once for this.",
+        "serves, and enough replicas in sync whose disks have room and flush. Each broker flushes once for this.\n"
+        "No Kafka listener may have an expired certificate.",
     )
     add_cluster(health)
     health.add_argument("--node", type=whole, metavar="N", help="ask only whether this node is ready")
@@ -100,6 +101,7 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
         _check_metadata(cluster)
         unusable = _ask_brokers(admin, cluster, arguments.timeout)
         _check_disks(cluster, unusable)
+        _check_certificates(admin, cluster, arguments.timeout)
         if not cluster.topics:
             _check_first_topic(admin, cluster, unusable, arguments.timeout)
     partitions = [partition for topic in cluster.topics for partition in topic.partitions]
@@ -182,6 +184,21 @@ def _check_disks(cluster: "Described", unusable: dict[int, str]) -> None:
             leaving = [broker for broker in unusable if broker in partition.isr]
             if len(partition.isr) - len(leaving) < _least_in_sync(topic, partition):
                 raise Unhealthy(unusable[leaving[0]])
+
+
+def _check_certificates(admin: "Admin", cluster: "Described", timeout: float) -> None:
+    """No client of a listener can write while its certificate is not valid."""
+    from ..cluster.directory.event_file import iso
+
+    sentences = [
+        f"the certificate of listener {each.listener} at node {broker.broker} "
+        + (f"expired at {iso(each.ends)}" if each.expired else f"is not valid before {iso(each.begins)}")
+        for broker in cluster.brokers
+        if not broker.fenced
+        for each in admin.invalid_certificates(broker.broker, timeout=timeout)
+    ]
+    if sentences:
+        raise Unhealthy("; ".join(sentences))
 
 
 def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> dict[int, str]:

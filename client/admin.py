@@ -6,7 +6,14 @@ from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
-from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, QuorumDescribed, Reassignment
+from ..actors.messages.admin import (
+    ConfigEntry,
+    InvalidCertificate,
+    LogDescription,
+    PartitionOutcome,
+    QuorumDescribed,
+    Reassignment,
+)
 from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .admin_groups import AdminGroups
@@ -211,6 +218,10 @@ class Admin(AdminGroups, AdminTransactions, AdminSecurity, QuorumCore):
         At 0 the broker refuses new records, and producers try again.
         """
         return self._usable_bytes(broker, timeout).wait()
+
+    def invalid_certificates(self, broker: int, timeout: float = 30.0) -> list[InvalidCertificate]:
+        """Return the certificates of the broker's Kafka listeners that have expired or have not begun."""
+        return self._invalid_certificates(broker, timeout).wait()
 
     def probe_disk(self, broker: int, timeout: float = 30.0) -> bool:
         """Let one broker flush its disk. Return True when it has, and False at once if its last flush hangs."""

@@ -10,7 +10,14 @@ from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Self
 
-from ..actors.messages.admin import ConfigEntry, LogDescription, PartitionOutcome, QuorumDescribed, Reassignment
+from ..actors.messages.admin import (
+    ConfigEntry,
+    InvalidCertificate,
+    LogDescription,
+    PartitionOutcome,
+    QuorumDescribed,
+    Reassignment,
+)
 from ..actors.messages.describe_cluster import Described, TopicDescription
 from ..actors.messages.envelope import Partition, TopicId
 from .arguments import ConfigValue
@@ -217,6 +224,10 @@ class AsyncAdmin(AsyncAdminGroups, AsyncAdminTransactions, AsyncAdminSecurity, Q
         At 0 the broker refuses new records, and producers try again.
         """
         return await self._bridge.answer(self._usable_bytes(broker, timeout))
+
+    async def invalid_certificates(self, broker: int, timeout: float = 30.0) -> list[InvalidCertificate]:
+        """Return the certificates of the broker's Kafka listeners that have expired or have not begun."""
+        return await self._bridge.answer(self._invalid_certificates(broker, timeout))
 
     async def probe_disk(self, broker: int, timeout: float = 30.0) -> bool:
         """Let one broker flush its disk. Return True when it has, and False at once if its last flush hangs."""

@@ -54,7 +54,7 @@ class ServerContexts(Reloaded[ssl.SSLContext]):
 
     def __init__(self, settings: TlsSettings, server: str, log: Callable[[str], None]) -> None:
         self._settings, self.source = settings, settings.certificate
-        self._begins = self.ends = 0  # of the certificate in use, in seconds since 1970
+        self.begins = self.ends = 0  # of the certificate in use, in seconds since 1970
         self._again_at = math.inf  # when a certificate that came too early begins
         paths = [each for each in (settings.certificate, settings.key, settings.ca) if each and not is_pem_text(each)]
         super().__init__(f"certificates of {server}", [*paths, *settings.password_files], self._checked, log)
@@ -62,7 +62,7 @@ class ServerContexts(Reloaded[ssl.SSLContext]):
     @property
     def invalid(self) -> str:
         """Why clients refuse the certificate in use now, or an empty text."""
-        return _untimely(self._begins, self.ends)
+        return _untimely(self.begins, self.ends)
 
     def current(self) -> ssl.SSLContext:
         if wall_ns() / 1e9 >= self._again_at:
@@ -79,7 +79,7 @@ class ServerContexts(Reloaded[ssl.SSLContext]):
         if (why := _untimely(begins, ends)) and not self.invalid:
             self._again_at = begins if begins > wall_ns() / 1e9 else self.ends
             raise UnusableFile(f"the new certificate is not valid: {why}")
-        self._begins, self.ends = begins, ends
+        self.begins, self.ends = begins, ends
         return context
 
 

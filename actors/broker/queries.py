@@ -16,6 +16,7 @@ from ..kernel import Address, Context, Message
 from ..messages.admin import (
     AdminQuery,
     DescribeLogs,
+    InvalidCertificate,
     LogDescription,
     LogsDescribed,
     MetadataQuery,
@@ -51,6 +52,7 @@ class BrokerQueries:
         self._probe_disk = probe_disk
         self._metadata = metadata
         self._replicas = replicas
+        self.invalid_certificates: Callable[[], list[InvalidCertificate]] = list  # a node with TLS replaces it
 
     def answer(self, sender: Address, query: Query, serving: bool, majority_lost_at: int, ctx: Context) -> None:
         """Answer a request, or return an error if the broker does not serve yet."""
@@ -87,7 +89,8 @@ class BrokerQueries:
         wanted = sorted(self._replicas) if query.partitions is None else query.partitions
         found = [self._replicas[partition] for partition in wanted if partition in self._replicas]
         logs = [_log(replica) for replica in found]
-        return LogsDescribed(query.id, ErrorCode.NONE, self._me, logs, room_for_records(ctx.disk))
+        room, invalid = room_for_records(ctx.disk), self.invalid_certificates()
+        return LogsDescribed(query.id, ErrorCode.NONE, self._me, logs, room, invalid_certificates=invalid)
 
 
 def _log(replica: Replica) -> LogDescription:

@@ -449,6 +449,15 @@ class LogDescription(Part, frozen=True):
     size: int
 
 
+class InvalidCertificate(Part, frozen=True):
+    """Kafka clients refuse the certificate of this listener, because it is outside of its time."""
+
+    listener: str
+    begins: int  # in ms since 1970
+    ends: int
+    expired: bool  # False: its time has not begun
+
+
 class LogsDescribed(QueryAnswer, frozen=True):
     """The answer to `DescribeLogs`. A requested partition that is not listed has no replica on this broker."""
 
@@ -458,6 +467,7 @@ class LogsDescribed(QueryAnswer, frozen=True):
     logs: list[LogDescription] = []
     usable: int = -1  # free bytes for records on the broker's disk
     hangs: bool = False  # the flush that the request has asked for would wait behind one that hangs
+    invalid_certificates: list[InvalidCertificate] = []
 
 
 class DescribeLogs(AdminQuery, frozen=True):

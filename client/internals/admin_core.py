@@ -35,6 +35,7 @@ from ...actors.messages.admin import (
     DescribeLogs,
     DrainBroker,
     ElectLeaders,
+    InvalidCertificate,
     ListReassignments,
     LogDescription,
     PartitionOutcome,
@@ -204,6 +205,9 @@ class AdminCore(ClientCore):
 
     def _usable_bytes(self, broker: int, timeout: float) -> PendingRequest[int]:
         return self._query(DescribeLogs(NO_ID, []), timeout, lambda answer: answer.usable, broker)
+
+    def _invalid_certificates(self, broker: int, timeout: float) -> PendingRequest[list[InvalidCertificate]]:
+        return self._query(DescribeLogs(NO_ID, []), timeout, lambda answer: answer.invalid_certificates, broker)
 
     def _probe_disk(self, broker: int, timeout: float) -> PendingRequest[bool]:
         return self._query(DescribeLogs(NO_ID, [], probe=True), timeout, lambda answer: not answer.hangs, broker)

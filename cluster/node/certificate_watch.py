@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from ...actors.events.security import CertificateProblem
 from ...actors.kernel import Event
+from ...actors.messages.admin import InvalidCertificate
 from ...transport.clock import wall_ns
 from ..directory.layout import ClusterRefused, FormattedCluster
 from ..directory.secret_files import SecretFiles
@@ -58,6 +59,17 @@ class CertificateWatch:
             if cause and cause != self._told.get(name):
                 self._emit(CertificateProblem(name, contexts.ends * 1000, cause=cause))
             self._told[name] = cause
+
+
+def invalid_certificates(listeners: Mapping[str, ServerContexts]) -> list[InvalidCertificate]:
+    """Return the certificates that a client would be shown now, and would refuse."""
+    for contexts in listeners.values():
+        contexts.current()
+    return [
+        InvalidCertificate(name, each.begins * 1000, each.ends * 1000, expired=wall_ns() / 1e9 >= each.ends)
+        for name, each in listeners.items()
+        if each.invalid
+    ]
 
 
 def watch_certificates(

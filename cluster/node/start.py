@@ -139,6 +139,11 @@ def opened_node(
         contexts = {
             each.state.view.listener: each.logins.settings.contexts for each in listeners if hasattr(each, "logins")
         }
+        with_tls = {name: each for name, each in contexts.items() if each is not None}
+        if with_tls and isinstance(broker := made.actors.get(BROKER), Broker):
+            from .certificate_watch import invalid_certificates
+
+            broker.queries.invalid_certificates = partial(invalid_certificates, with_tls)
         contexts |= {"registry": registry.contexts} if registry else {}
         certificates = {port: each for port, each in contexts.items() if each is not None}
         monitor: MetricsServer | None = None

@@ -1,14 +1,17 @@
 """`health`, the sizes of topics, and logs in JSON."""
 
 import json
+import shutil
 import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from cryptography import x509
 from msgspec.structs import replace
 
 from barnabas import Cluster
@@ -25,6 +28,7 @@ from barnabas.client.errors import NotAuthorized
 from barnabas.cluster import catalogue
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.monitoring.json_log import ERRORS, WARNINGS
+from support.certificates import Authority
 from support.real_clusters import eventually, home, own_ports
 
 
@@ -59,11 +63,29 @@ def test_health_follows_the_failures_of_a_cluster(ask):
         assert eventually(lambda: ask(cluster, "health") == (1, "unhealthy: too few replicas in sync for strict-0"))
 
 
+def test_an_expired_certificate_of_a_listener_is_unhealthy_until_it_is_replaced(ask, tmp_path):
+    authority, file = Authority(tmp_path), tmp_path / "cluster.toml"
+    expired = authority.server(days=-1)
+    file.write_text(
+        '[[node]]\nid = 1\nactors = ["controller", "broker"]\n[[node.listener]]\nname = "OUTSIDE"\nprotocol = "SSL"\n'
+        f'certificate = "{expired.certificate}"\nkey = "{expired.key}"\n'
+    )
+    ends = x509.load_pem_x509_certificate(Path(expired.certificate).read_bytes()).not_valid_after_utc
+    with Cluster(config=file) as cluster:
+        code, line = ask(cluster, "health")
+        assert code == 1
+        assert line.startswith(f"unhealthy: the certificate of listener OUTSIDE at node 1 expired at {ends:%FT%T}")
+        for new, old in zip(authority.server(), expired, strict=True):
+            shutil.copy(new, old)
+        assert ask(cluster, "health", "--wait", "20")[0] == 0
+
+
 class Answers:
     """An admin of a cluster whose brokers all answer."""
 
     def __init__(self, cluster, full, hung=()):
         self.probe_disk = lambda broker, timeout: broker not in hung
+        self.invalid_certificates = lambda broker, timeout: []
         self.describe_cluster = lambda timeout: cluster
         self.usable_bytes = lambda broker, timeout: int(broker not in full)
         self.list_offsets = lambda partitions, timeout: {}
