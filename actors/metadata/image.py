@@ -116,13 +116,13 @@ class MetadataImage:
 
     def last_name(self, topic_id: TopicId) -> str | None:
         """Return the name of a topic that exists or was deleted recently, or None. Nodes forget deleted topics at
-        different times, so no decision may depend on this.
+        different times, so every caller must be safe with None.
         """
         topic = self.topics.get(topic_id)
         return self._deleted_names.get(topic_id) if topic is None else topic.name
 
     def deleted_recently(self, names: Iterable[str]) -> set[str]:
-        """Return those names that a deleted topic had. As with `last_name`, no decision may depend on this."""
+        """Return those names that a deleted topic had. Nodes differ in this, so no decision may depend on it."""
         return set(names).intersection(self._deleted_names.values())
 
     def partitions_of(self, topic_id: TopicId) -> list[PartitionState]:

@@ -159,14 +159,21 @@ class Decider:
         return None
 
     def _may_replace_deleted(self, partition: Partition | None) -> bool:
-        """Kafka's clients add a partition by its name, and not again when its topic was deleted and created. The name
-        of a deleted topic is forgotten, so only the index is compared.
+        """Kafka's clients add a partition by its name, and not again when its topic was deleted and created.
+
+        A coordinator that has forgotten the name refuses, and the producer aborts. If the new topic is not known yet,
+        `_add` asks the leader to try again.
         """
-        topics = self._situation.image.topics
-        return partition is not None and any(
-            not isinstance(each, str) and each.index == partition.index and each.topic not in topics
+        if partition is None:
+            return False
+        image = self._situation.image
+        names = {
+            image.last_name(each.topic)
             for each in self._transactions.participants(self._name).members
-        )
+            if not isinstance(each, str) and each.index == partition.index and each.topic not in image.topics
+        }
+        topic = image.topics.get(partition.topic)
+        return bool(names) if topic is None else topic.name in names
 
     def _add(self, request: Request, one: Transaction, wanted: list[Participant]) -> Decision:
         if one.state in DECIDED:

@@ -6,7 +6,8 @@ from msgspec.structs import replace
 from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.transactions import TransactionAborted
-from barnabas.actors.messages.admin import DeleteTopic
+from barnabas.actors.messages.admin import CreateTopic, DeleteTopic
+from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.replication import Fetched
 from barnabas.actors.messages.transactions import (
     AbortTransaction,
@@ -14,6 +15,7 @@ from barnabas.actors.messages.transactions import (
     EndTransaction,
     InitTransactions,
     ListTransactions,
+    VerifyTransaction,
     WriteMarkers,
 )
 from barnabas.actors.time_keeper import TimeChange
@@ -185,6 +187,18 @@ def test_a_coordinator_without_followers_confirms_and_refuses_nothing(world):
     assert not world.asker.answers.keys() & numbers
     world.hold()
     assert [world.answer(number).error for number in numbers] == [NONE, WRONG_STATE]
+
+
+@pytest.mark.parametrize(("name", "error"), [("orders", NONE), ("other", ErrorCode.TRANSACTION_ABORTABLE)])
+def test_only_a_topic_of_the_same_name_takes_the_place_of_a_deleted_one(world, name, error):
+    producer = world.init()
+    world.add(producer)
+    for request in (lambda n, me: DeleteTopic(n, me, "orders"), lambda n, me: CreateTopic(n, me, name, 1, 1)):
+        world.world.tell("admin", "admin", AlterCluster("t", name, request))
+        world.run(300)
+    partition = Partition(world.actor().metadata.image.topic(name).id, world.orders.index)
+    asked = VerifyTransaction(0, world.name, *producer, add=False, partition=partition)
+    assert world.answer(world.tell_coordinator(asked)).error is error
 
 
 def test_a_transaction_ends_although_its_topic_was_deleted(world):
