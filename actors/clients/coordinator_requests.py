@@ -115,7 +115,11 @@ class _PendingListing:
         self.earlier_request = leadership.last_request  # its answer may be older than the first group
         self.deadline = Millis(now + command.timeout_ms)
         self.attempt = 0
-        self.listings: dict[str, GroupsListed | TransactionsListed] = {}  # the answers by node
+        self.listings: dict[str, list[GroupsListed | TransactionsListed]] = {}  # the complete answers by node
+        self.parts: dict[str, list[GroupsListed | TransactionsListed]] = {}  # the incomplete ones
+
+    def next_start(self, node: str) -> int:
+        return self.parts[node][-1].rest if node in self.parts else 0
 
 
 class CoordinatorRequests:
@@ -161,8 +165,10 @@ class CoordinatorRequests:
                     self._attempt(number, ctx)
                 continue
             known = self._leadership.topics.get(pending.topic)
-            if not pending.listings or (known is not None and any(moved.topic == known.id for moved in partitions)):
+            if known is not None and any(moved.topic == known.id for moved in partitions):
                 pending.listings.clear()
+                pending.parts.clear()
+            if not pending.listings:
                 self._attempt(number, ctx)
 
     def on_peer_gone(self, node: str, ctx: Context) -> None:
@@ -234,7 +240,16 @@ class CoordinatorRequests:
         if reply.error is not ErrorCode.NONE:
             self._retry_in(reply.id, backoff_ms(pending.attempt, ctx), ctx)
             return
-        pending.listings[node_of(sender)] = reply
+        node = node_of(sender)
+        if reply.start < 0:
+            pending.parts.pop(node, None)
+        elif node in pending.listings or reply.start != pending.next_start(node):
+            return  # the answer to a repeated request
+        pending.parts.setdefault(node, []).append(reply)
+        if reply.rest >= 0:
+            self._request_part(reply.id, pending, node, ctx)
+            return
+        pending.listings[node] = pending.parts.pop(node)
         if self._has_all_listings(pending):
             self._finish_listing(reply.id, pending, ctx)
 
@@ -275,19 +290,24 @@ class CoordinatorRequests:
         self._retry_in(number, ANSWER_MS, ctx)
 
     def _request_listings(self, number: int, gathering: _PendingListing, ctx: Context) -> None:
-        topic = internal_topic(gathering.topic)
-        assert topic is not None, "the name belongs to an internal topic"
-        brokers, command = self._leadership.brokers, gathering.command
-        request = (
-            ListTransactions(number, command.states)
-            if command.transactions
-            else ListGroups(number, command.states, command.kinds)
-        )
+        brokers = self._leadership.brokers
         for broker in sorted(brokers):
             if brokers[broker] not in gathering.listings:
-                ctx.send(address(brokers[broker], topic.actor), request)
+                self._request_part(number, gathering, brokers[broker], ctx)
         gathering.attempt += 1
         self._retry_in(number, backoff_ms(gathering.attempt + 2, ctx), ctx)
+
+    def _request_part(self, number: int, gathering: _PendingListing, node: str, ctx: Context) -> None:
+        """One answer with all ids would stall the other clients of the broker."""
+        topic = internal_topic(gathering.topic)
+        assert topic is not None, "the name belongs to an internal topic"
+        command, start = gathering.command, gathering.next_start(node)
+        request = (
+            ListTransactions(number, command.states, start)
+            if command.transactions
+            else ListGroups(number, command.states, command.kinds, start)
+        )
+        ctx.send(address(node, topic.actor), request)
 
     def _retry_in(self, number: int, delay_ms: int, ctx: Context) -> None:
         left = max(0, self._pending[number].deadline - ctx.now)
@@ -297,7 +317,8 @@ class CoordinatorRequests:
 
     def _finish_listing(self, number: int, pending: _PendingListing, ctx: Context) -> None:
         self._remove_pending(number, ctx)
-        answers, token = [pending.listings[node] for node in sorted(pending.listings)], pending.command.token
+        answers = [part for node in sorted(pending.listings) for part in pending.listings[node]]
+        token = pending.command.token
         if pending.command.transactions:
             ids = [one for answer in answers if isinstance(answer, TransactionsListed) for one in answer.transactions]
             ids.sort(key=lambda one: one.transactional_id)

@@ -149,7 +149,8 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
             for listed in found
             if (not states or listed.state.lower() in states) and (not kinds or listed.kind in kinds)
         ]
-        return GroupsListed(request.id, ErrorCode.NONE, sorted(chosen, key=lambda listed: listed.group), rest=rest)
+        chosen.sort(key=lambda listed: listed.group)
+        return GroupsListed(request.id, ErrorCode.NONE, chosen, rest=rest, start=request.start)
 
     def _has_room(self) -> bool:
         return sum(len(shard.groups) for shard in self.shards.values()) < self.settings.max_groups

@@ -46,6 +46,7 @@ class GroupsListed(Message, frozen=True):
     groups: list[GroupListing] = []
     reason: str = ""
     rest: int = -1  # the `start` of the next part; -1: there is none
+    start: int = -1  # of the request; -1: this is the whole list, as release 0.3.0 always sends it
 
 
 class DescribeGroup(GroupRequest, frozen=True):

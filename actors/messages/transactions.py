@@ -177,6 +177,7 @@ class TransactionsListed(Message, frozen=True):
     transactions: list[TransactionDescription] = []
     reason: str = ""
     rest: int = -1  # the `start` of the next part; -1: there is none
+    start: int = -1  # of the request; -1: this is the whole list, as release 0.3.0 always sends it
 
 
 # --- At the leader of a partition ---

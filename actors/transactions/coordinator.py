@@ -128,7 +128,7 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
                 for name, one in shard.transactions.by_id.items()
                 if one.state in wanted
             ]
-            ctx.send(sender, TransactionsListed(request.id, ErrorCode.NONE, found, rest=rest))
+            ctx.send(sender, TransactionsListed(request.id, ErrorCode.NONE, found, rest=rest, start=request.start))
             return None
         shard, name = self._shard_for(request, ctx), request.transactional_id
         if name not in shard.transactions.by_id:

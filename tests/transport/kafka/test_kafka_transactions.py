@@ -268,4 +268,7 @@ def test_long_lists_are_collected_from_one_shard_at_a_time(monkeypatch):
         listed = client.ask(ListTransactionsRequest()).transaction_states
         assert sorted(found.transactional_id for found in listed) == names
         assert [found.group_id for found in client.ask(ListGroupsRequest()).groups] == names
+        with cluster.admin() as admin:
+            assert [found.transactional_id for found in admin.list_transactions()] == names
+            assert [found.group for found in admin.list_groups()] == names
     assert {len(shards) for shards, _ in parts} == {1}
