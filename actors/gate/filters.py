@@ -116,11 +116,25 @@ def _event(line: bytes, rights: Rights) -> bytes:
         logged = msgspec.json.decode(line, type=dict[str, Any])
     except (msgspec.DecodeError, UnicodeDecodeError):  # a full disk has torn the line
         return b""
-    if _may_see(logged.get("event"), logged.get("fields", {}), rights):
-        return line
+    name, fields = logged.get("event"), logged.get("fields", {})
+    if _may_see(name, fields, rights):
+        if _may_see_cause(name, fields, rights):
+            return line
+        return msgspec.json.encode(logged | {"cause": "no ACL allows the user to see the cause"})
     event = EventWithheld(cause="no ACL allows the user to describe its subject")
     told = {"event": type(event).__name__, "fields": {}, "sentence": event.sentence(), "cause": event.cause}
     return msgspec.json.encode(logged | told)
+
+
+def _may_see_cause(event: str | None, fields: dict[str, Any], rights: Rights) -> bool:
+    """The cause of a refused topic may quote its configs. That of a refused operation may name any resource, so only
+    the refused user sees it, and users who could grant themselves every right.
+    """
+    if event == "TopicRefused":
+        return rights.may(Operation.DESCRIBE_CONFIGS, TOPIC, fields["name"])
+    if event == "AccessRefused" and fields["kind"] == "operation":
+        return fields["principal"] == rights.identity.principal or rights.may_on_cluster(Operation.ALTER)
+    return True
 
 
 def _may_see(event: str | None, fields: dict[str, Any], rights: Rights) -> bool:

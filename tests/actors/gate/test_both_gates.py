@@ -5,6 +5,7 @@ import re
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.actors.access_refusals import AccessRefusals
 from barnabas.actors.errors import NOT_AUTHORIZED
@@ -29,7 +30,7 @@ APIS = {
     "CommitOffsetsInTransaction": "TxnOffsetCommit", "DescribeTransaction": "DescribeTransactions",
     "ListQuotas": "DescribeClientQuotas", "AlterQuota": "AlterClientQuotas", "DescribeLogs": "DescribeLogDirs",
     "ListUsers": "DescribeUserScramCredentials", "ListReassignments": "ListPartitionReassignments",
-    "DeleteTopics": "DeleteTopics",
+    "CreateTopic": "CreateTopics", "JoinGroup": "JoinGroup", "DeleteTopics": "DeleteTopics",
 }  # fmt: skip
 NAMES = {
     ResourceType.TOPIC: "orders",
@@ -37,7 +38,7 @@ NAMES = {
     ResourceType.TRANSACTIONAL_ID: "payments",
     ResourceType.CLUSTER: CLUSTER,
 }
-OPERATIONS = "ALL READ WRITE DELETE ALTER DESCRIBE DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE"
+OPERATIONS = "ALL READ WRITE CREATE DELETE ALTER DESCRIBE DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE"
 
 
 def rights_in(cluster):
@@ -63,6 +64,7 @@ def verdicts(cluster, client, acls):
     cluster.until(lambda: cluster.view.topic("orders") is not None)
     cluster.grant(acls)
     examples = {type(one).__name__: one for one, _ in reversed(requests(Partition(cluster.view.topic("orders").id, 0)))}
+    examples["CreateTopic"] = replace(examples["CreateTopic"], name="orders")
     native, kafka = {}, {}
     for name, api in APIS.items():
         try:
@@ -105,5 +107,24 @@ def test_an_event_needs_the_rights_of_the_request_that_tells_the_same(event, fie
     answer = EventsFetched(1, ME, 0, [line, public, line[:-2]])
     hidden, shown, torn = filtered(answer, rights_in(cluster)).lines
     assert b"secret" not in hidden + torn and json.loads(hidden)["ms"] == 5 and shown == public
+    cluster.grant(acls_for("ann", operation, **resource))
+    assert filtered(answer, rights_in(cluster)).lines[0] == line
+
+
+@pytest.mark.parametrize(
+    ("event", "fields", "operation", "resource"),
+    [
+        ("TopicRefused", {"name": "t"}, "describe_configs", {"topic": "t"}),
+        ("AccessRefused", {"kind": "operation", "principal": "User:bob"}, "alter", {"cluster": True}),
+    ],
+)
+def test_the_cause_of_a_refusal_needs_more_rights_than_the_event(event, fields, operation, resource):
+    cluster = AclCluster()
+    cluster.grant(acls_for("ann", "describe", cluster=True))
+    line = json.dumps({"event": event, "fields": fields, "cause": "secret"}).encode()
+    own = b'{"event":"AccessRefused","fields":{"kind":"operation","principal":"User:ann"},"cause":"hers"}'
+    answer = EventsFetched(1, ME, 0, [line, own])
+    hidden, shown = filtered(answer, rights_in(cluster)).lines
+    assert b"secret" not in hidden and json.loads(hidden)["fields"] == fields and shown == own
     cluster.grant(acls_for("ann", operation, **resource))
     assert filtered(answer, rights_in(cluster)).lines[0] == line
