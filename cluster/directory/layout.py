@@ -167,6 +167,7 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
         raise ClusterRefused(f"{path} has level {formatted.level}, this version knows {LEVEL}: use a newer version.")
     formatted = replace(formatted, first_voters=formatted.founders, once_changed=not formatted.as_founded)
     moved = str(directory.absolute())  # the user may have moved the whole directory
+    copied = moved != formatted.config.cluster.data and _is_other_file(formatted.directory / RUNTIME_FILE, path)
     config = replace(
         formatted.config,
         nodes=tuple(replace(n, metrics=outside.protected_metrics.get(n.id, n.metrics)) for n in formatted.config.nodes),
@@ -175,11 +176,21 @@ def read_formatted(directory: Path) -> FormattedCluster | None:
         broker=replace(formatted.config.broker, given=outside.broker_configs),
     )
     config = config.with_data(moved).with_level(outside.pinned_level)
+    if copied:  # the ports for metrics were chosen for the original, which may hold them
+        metrics = (node.metrics_endpoint.plain for node in config.nodes if node.metrics_endpoint is not None)
+        formatted = replace(formatted, free=tuple(dict.fromkeys((*formatted.free, *metrics))))
     try:
         return replace(formatted, config=with_secrets(config) if any(n.listeners for n in config.nodes) else config)
     except (OSError, TypeError, msgspec.MsgspecError):
         advice = "remove it, and start the cluster with its configuration"
         raise ClusterRefused(f"{path_of(directory)} is damaged: {advice}.") from None
+
+
+def _is_other_file(original: Path, path: Path) -> bool:
+    try:
+        return not original.samefile(path)
+    except OSError:
+        return False
 
 
 def write_formatted(formatted: FormattedCluster) -> None:

@@ -5,6 +5,7 @@ directories in which one node has lost something.
 """
 
 import shutil
+import socket
 import textwrap
 import threading
 from collections.abc import Callable, Iterator
@@ -23,7 +24,7 @@ from barnabas.actors.kernel import Context
 from barnabas.actors.messages.brokers import HeartbeatReply
 from barnabas.cluster.config.loading import local, parse
 from barnabas.cluster.directory.formatting import format_cluster
-from barnabas.cluster.directory.layout import ClusterRefused, FormattedCluster
+from barnabas.cluster.directory.layout import ClusterRefused, FormattedCluster, read_formatted
 from barnabas.cluster.directory.process_registry import living
 from barnabas.cluster.launch.startup import PATIENCE, start
 from barnabas.cluster.node.reports import NodeReport
@@ -128,6 +129,18 @@ def test_a_taken_port_for_metrics_names_the_option_that_moves_it(tmp_path: Path)
     nodes = Played((1, NodeReport("failed", 1, "cannot listen", taken="127.0.0.1:9404")))
     with pytest.raises(ClusterRefused, match=r"cannot listen\. `barnabas up --metrics PORT` moves"):
         start(formatted, nodes, clock=lambda: nodes.now)
+
+
+def test_a_copy_takes_another_port_for_metrics_and_a_moved_directory_keeps_its_own(tmp_path: Path) -> None:
+    original, copy, moved = tmp_path / "original", tmp_path / "copy", tmp_path / "moved"
+    config = local(1, data=str(original))
+    with socket.create_server(("127.0.0.1", 0)) as held:
+        fixed = f"127.0.0.1:{held.getsockname()[1]}"
+        format_cluster(replace(config, nodes=(replace(config.nodes[0], metrics=fixed),)))
+        shutil.copytree(original, copy)
+        assert format_cluster(read_formatted(copy).asked).config.nodes[0].metrics not in (fixed, None)
+        original.rename(moved)
+        assert format_cluster(read_formatted(moved).asked).config.nodes[0].metrics == fixed
 
 
 # --- Real clusters ---
