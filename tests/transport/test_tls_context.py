@@ -1,6 +1,8 @@
 """Certificates in each form that users have, and the sentences for those that cannot be used."""
 
+import shutil
 import ssl
+import subprocess
 import tempfile
 from base64 import b64encode
 from pathlib import Path
@@ -86,6 +88,15 @@ def test_a_right_password_is_not_blamed(authority, tmp_path):
     ):
         with pytest.raises(UnusableFile, match=sentence):
             load(str(certificate), str(key), key_password=lambda: "pw")
+
+
+@pytest.mark.skipif(not shutil.which("keytool"), reason="needs Java's keytool, whose DSA certificates differ from ours")
+def test_the_right_password_of_a_store_with_a_dsa_key_is_not_blamed(tmp_path):
+    store = str(tmp_path / "dsa.p12")
+    options = ["-keyalg", "DSA", "-dname", "CN=broker", "-keystore", store, "-storepass", "secret"]
+    subprocess.run(["keytool", "-genkeypair", *options], check=True, capture_output=True)
+    with pytest.raises(UnusableFile, match="expected RSA, EC or EdDSA"):
+        load(store, key_password=lambda: "secret")
 
 
 def test_an_indented_certificate_counts(authority, tmp_path):
