@@ -148,7 +148,7 @@ def _check_first_topic(admin: "Admin", cluster: "Described", unusable: dict[int,
     try:
         defaults = {each.name: each.value for each in admin.describe_broker_configs(timeout=timeout)}
     except NotAuthorized:
-        if able == len(cluster.brokers):
+        if able == len(cluster.brokers) or (cluster.takes_new_topic and not unusable):
             return
         sentence = "brokers are missing, and only a user with DESCRIBE_CONFIGS sees whether enough are left"
         raise Unhealthy("; ".join([sentence, *unusable.values()])) from None

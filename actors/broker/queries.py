@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ...storage.disk.interface import Generation
 from ..controller.admin_dispatch import answer_admin_query
+from ..controller.configs import takes_new_topic
 from ..errors import ErrorCode
 from ..kernel import Address, Context, Message
 from ..messages.admin import (
@@ -77,7 +78,7 @@ class BrokerQueries:
                 known = self._lifecycle.controllers
                 return leadership(image, query, self._cluster_id, known.endpoints, known.broadcasts)
             case Describe():
-                return describe(image, query, self._cluster_id)
+                return replace(describe(image, query, self._cluster_id), takes_new_topic=takes_new_topic(image))
             case MetadataQuery():
                 return answer_admin_query(image, query)
             case DescribeLogs():

@@ -305,6 +305,16 @@ def _entry(
     )
 
 
+def takes_new_topic(image: MetadataImage) -> bool:
+    """Whether enough brokers are known to create a topic with the defaults, and enough serve to write to it."""
+    if image.defaults is None:
+        return False
+    name, replicas = "min.insync.replicas", image.defaults.replication
+    in_sync = int(_entry(topic_configs.DEFINITIONS[name], _cluster_wide_synonyms(image, name), name).value or 1)
+    serving = sum(not broker.fenced for broker in image.brokers.values())
+    return len(image.brokers) >= replicas and serving >= min(in_sync, replicas)
+
+
 def _facts(image: MetadataImage, broker: int) -> dict[str, str]:
     """Return the configs whose values the metadata has: the defaults for new topics, and the properties of a broker."""
     facts = {}

@@ -73,3 +73,6 @@ class Described(Message, frozen=True):
     # majority `controller` is -1, no leader serves, and everything else is the last known state.
     majority_lost_at: int = -1
     troubles: list[Trouble] = []  # the nodes that run, but cannot do their work
+    # Whether a topic with the defaults could be created and written now. Brokers say so, since not every user may see
+    # the defaults.
+    takes_new_topic: bool = False

@@ -163,19 +163,35 @@ def test_a_cluster_without_topics_is_healthy_if_a_new_one_would_take_writes(
 
 
 @pytest.mark.parametrize(
-    ("serving", "line"),
-    [(4, "healthy: 4 of 4"), (3, "unhealthy: brokers are missing, and only a user with DESCRIBE_CONFIGS sees")],
+    ("serving", "enough", "line"),
+    [
+        (4, False, "healthy: 4 of 4"),
+        (3, True, "healthy: 3 of 4"),
+        (3, False, "unhealthy: brokers are missing, and only a user with DESCRIBE_CONFIGS sees"),
+    ],
 )
-def test_a_user_who_may_not_see_the_defaults_needs_all_brokers(described, monkeypatch, capsys, serving, line):
+def test_a_user_who_may_not_see_the_defaults_relies_on_the_broker(
+    described, monkeypatch, capsys, serving, enough, line
+):
     def refuse(timeout):
         raise NotAuthorized("no ACL allows it", ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
 
     brokers = [replace(each, fenced=each.broker > serving) for each in described.brokers]
-    answers = Answers(replace(described, brokers=brokers), ())
+    answers = Answers(replace(described, brokers=brokers, takes_new_topic=enough), ())
     answers.describe_broker_configs = refuse
     monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(answers))
     assert main(["health"]) == line.startswith("unhealthy")
     assert capsys.readouterr().out.startswith(line)
+
+
+def test_a_broker_says_whether_enough_brokers_serve_for_a_new_topic():
+    with Cluster(brokers=3, isolation="thread") as cluster:
+        cluster.kill(3)
+        with cluster.admin() as admin:
+            assert eventually(lambda: admin.describe_cluster().brokers[2].fenced)
+            assert admin.describe_cluster().takes_new_topic
+            admin.alter_broker_configs(configs={"min.insync.replicas": "3"})
+            assert eventually(lambda: not admin.describe_cluster().takes_new_topic)
 
 
 def test_a_new_cluster_of_one_node_is_healthy(ask):
