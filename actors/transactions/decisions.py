@@ -137,6 +137,8 @@ class Decider:
             return _fenced(request, one, asker)
         if one.state in DECIDED:
             return _WAIT
+        if repeated and asker != NOBODY and one.state is State.COMPLETE_ABORT:  # its producer recovers
+            return self._write(request, replace(one, state=State.EMPTY, timeout_ms=request.timeout_ms, started_ms=-1))
         if repeated:  # perhaps a late copy, after which its producer has gone on
             return Decision([PROOF], _success(request, one))
         if one.state is State.ONGOING and asker == NOBODY:

@@ -104,6 +104,7 @@ def test_a_timeout_aborts_and_the_producer_can_recover(world):
     assert world.visible() == ([], False)
     assert (world.end(producer), world.end(producer, v2=False)) == (WRONG_STATE, FENCED)
     recovered = world.init(producer)
+    assert world.state() == "Empty"
     assert recovered == world.init(producer) == (producer[0], 1)
     assert world.write(recovered, "fast") is NONE
 
