@@ -1,5 +1,6 @@
 """Setup for all tests."""
 
+import fcntl
 import gc
 import os
 import signal
@@ -8,6 +9,7 @@ import sys
 import pytest
 from hypothesis import HealthCheck, settings
 
+from barnabas.cluster.node.process import GC_THRESHOLDS
 from barnabas.transport.node_loop import UNDECODABLE_FILE
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # a shell ignores SIGINT for programs in the background,
@@ -62,6 +64,31 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     return 2 * (os.cpu_count() or 1)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """The collection makes many objects and little garbage. Afterwards, keep the garbage collector away from them: it
+    would stop the threads of a cluster for 0.2 s. It then runs as seldom as in a node.
+    """
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
+        gc.set_threshold(*GC_THRESHOLDS)
+        gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector):
+    """One worker at a time imports a file. In a fresh checkout the first one compiles it for all."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open("rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        return (yield)
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Tests of a file that share a fixture run in one worker, so that for example their cluster is started once. Any
     worker may take any other test.
@@ -71,9 +98,3 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
         if any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
             item.add_marker(pytest.mark.xdist_group(item.path.name))
-
-
-def pytest_collection_finish() -> None:
-    """Keep the garbage collector away from the collected tests. It would stop the threads of a cluster for 0.2 s."""
-    gc.collect()
-    gc.freeze()

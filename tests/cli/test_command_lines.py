@@ -18,7 +18,7 @@ import pytest
 
 from barnabas.cli import events, main
 from barnabas.cli.common.arguments import Parser
-from support.commands import COMMANDS
+from support.commands import COMMANDS, PARSER
 from support.real_clusters import Home, home
 
 # Modules that take long to import or start threads. A refusal needs none of them.
@@ -40,7 +40,7 @@ def test_every_command_says_what_it_does_with_examples_that_are_right(command: P
     lines = [line for example in command.examples for line in command_lines(example)]
     assert any(line.startswith(command.prog) for line in lines), command.examples
     for line in lines:
-        main.parser().parse_args(shlex.split(line)[1:])
+        PARSER.parse_args(shlex.split(line)[1:])
 
 
 def command_lines(example: str) -> list[str]:

@@ -14,7 +14,7 @@ import pytest
 from barnabas import Cluster
 from barnabas.cli import main
 from barnabas.cli.common.arguments import BOOTSTRAP
-from support.commands import COMMANDS
+from support.commands import COMMANDS, PARSER
 from support.real_clusters import eventually
 from support.transcripts import TRANSCRIPTS, Home, Turn, record, turns
 
@@ -136,7 +136,7 @@ def test_what_is_shown_to_work_is_a_command_line(path: Path) -> None:
         wrong = "; see `barnabas" in turn.output and "(exit code 2)" in turn.output
         for found in commands_in(turn.line):
             if not wrong and found != "barnabas --version":  # this option ends the parser
-                main.parser().parse_args(shlex.split(found)[1:])
+                PARSER.parse_args(shlex.split(found)[1:])
 
 
 def test_no_transcript_has_a_traceback_or_a_path_of_this_machine() -> None:

@@ -18,7 +18,8 @@ def commands(parser: Parser) -> Iterator[Parser]:
         yield parser
 
 
-COMMANDS = list(commands(main.parser()))
+PARSER = main.parser()
+COMMANDS = list(commands(PARSER))
 
 
 class Shell:

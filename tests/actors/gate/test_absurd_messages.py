@@ -1,6 +1,7 @@
 """Users send requests whose values have the right types, but make no sense. No node may fail."""
 
 import math
+from functools import cache
 from random import Random
 
 import crc32c
@@ -18,6 +19,7 @@ from barnabas.transport.codec import Codec
 from support.worlds.cluster_world import NODES
 from support.worlds.gate_world import ANN, ME, ROOT, Guarded, requests
 
+type_info = cache(inspect.type_info)
 NUMBERS = [-2, -1, 0, 1, 2, 3, 100, 2**15, 2**31 - 1, 2**31, -(2**31) - 1, 2**62, 2**63 - 1, 2**63, 2**64 - 1, -(2**63)]
 TEXTS = ["", " ", "*", "\0", "a/b", "../x", "é" * 300, "x" * 40_000, "1", "-1", "²", "9" * 5_000, "nan", "(", ".*"]
 TEXTS += ["orders", "billing", "new", "m", "__consumer_offsets", "consumer", "range", "leader", "User:ann"]
@@ -106,7 +108,7 @@ class Absurd(Guarded):
             if hasattr(usual, "id"):
                 usual = replace(usual, id=self.random.randrange(count))
             for _ in range(self.random.choice((1, 1, 3))):  # at the same moment, and often with the same id
-                request = self.value(inspect.type_info(type(usual)), usual)
+                request = self.value(type_info(type(usual)), usual)
                 request = self.codec.decode(self.codec.encode(Envelope(VERSION, "", ME, "", 0, request))).body
                 actors = self.random.choice(8 * [None] + [("broker", "controller", "groups", "gateway", "", "a/b")])
                 self.deliver(
