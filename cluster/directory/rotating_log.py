@@ -40,7 +40,8 @@ class RotatingLog:
         self._handler.handle(makeLogRecord({"msg": text}))
 
     def close(self) -> None:
-        self._handler.close()
+        with suppress(OSError):  # the disk is full; the file is closed nevertheless
+            self._handler.close()
 
 
 class _Handler(RotatingFileHandler):

@@ -54,3 +54,4 @@ def test_a_full_disk_costs_lines_and_nothing_else(tmp_path: Path) -> None:
     log = RotatingLog(tmp_path / LOG_FILE)
     log.write("lost\n")
     log.write("lost, too\n")
+    log.close()
