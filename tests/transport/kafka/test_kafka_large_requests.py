@@ -1,6 +1,6 @@
 """No request keeps the other clients waiting, however many topics, partitions or records it concerns.
 
-Each served API gets a request for 2,000 topics with 4,000 partitions, on a simulated node with the real listener. The
+Each served API gets a request for 1,000 topics with 2,000 partitions, on a simulated node with the real listener. The
 request is made from its generated class, so a new API is tested without a change here. The work of each input of the
 node is counted in function calls, and no clock is used.
 """
@@ -24,10 +24,11 @@ from support.worlds.kafka_world import KafkaCluster
 
 pytestmark = pytest.mark.long
 
-MOST_CALLS = 400_000
-"""The work of one input: a tenth of a second. Reading a request, and a fetch, are not cut into slices."""
+MOST_CALLS = 200_000
+"""The work of one input: a twentieth of a second. Reading a request, and a fetch, are not cut into slices."""
 
-TOPICS = [f"t{number}" for number in range(2_000)]
+TOPICS = [f"t{number}" for number in range(1_000)]
+SNAPSHOT_RECORDS = 2 * len(TOPICS)  # some snapshots have all topics; the simulator would write hundreds
 NOW_MS = 1_700_000_000_000
 BATCH = encode_batch([Record(None, b"v", (), NOW_MS)])
 VALUES = {
@@ -142,6 +143,7 @@ def assert_slices(cluster, connect, outcomes):
 
 def test_a_request_for_all_topics_is_handled_in_slices():
     cluster = KafkaCluster(shape=ONE_NODE)
+    cluster.machines.snapshot_records = SNAPSHOT_RECORDS
     cluster.machines.start()
     cluster.until(lambda: cluster.listener("b1").serving)
     assert_slices(cluster, lambda: cluster.connect("b1"), {0})
