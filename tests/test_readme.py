@@ -84,7 +84,7 @@ def rows(text: str) -> list[tuple[str, ...]]:
 @pytest.mark.parametrize(
     "row", rows(README.partition("## Figures")[2].partition("\n## ")[0])[2:], ids=lambda row: row[0]
 )
-def test_a_figure_is_the_one_that_was_measured(row: tuple[str, ...]) -> None:
+def test_a_figure_is_the_same_as_on_the_page_about_performance(row: tuple[str, ...]) -> None:
     page = (ROOT / "docs" / "internals" / "performance.md").read_text("utf-8")
     [cells] = [found[1:] for found in rows(page) if found[0] == row[0]]
     assert row[1] in cells, "the README and docs/internals/performance.md name the same figures"

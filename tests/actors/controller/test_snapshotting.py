@@ -125,14 +125,24 @@ def test_a_node_whose_disk_is_slow_goes_on_copying_after_a_snapshot(flush_ms: in
     cluster.until(cluster.agreed, 10_000)
 
 
-@pytest.mark.parametrize("wait_ms", range(0, 60, 5))
-def test_a_loss_of_power_while_a_snapshot_is_loaded_costs_nothing(wait_ms: int) -> None:
-    cluster = Busy(wait_ms + 1).begin()
+@pytest.mark.parametrize("seed", [1, 6])
+@pytest.mark.parametrize("stage", ["asked for", "written", "replaces the log", "has replaced the log"])
+def test_a_loss_of_power_while_a_snapshot_is_loaded_costs_nothing(stage: str, seed: int) -> None:
+    cluster = Busy(seed).begin()
     victim = next(name for name in ("b1", "b2", "b3") if name not in (cluster.active(), cluster.leader()))
     cluster.world.crash(victim)
     cluster.alter(2 * SNAPSHOT_RECORDS)
     cluster.world.start(victim)
-    cluster.run(wait_ms)
+    raft, old = cluster.controller(victim).raft, bases(cluster.disk(victim))
+    cluster.until(lambda: raft.wants_snapshot)
+    reached = {
+        "asked for": lambda: bases(cluster.disk(victim)) == old,
+        "written": lambda: raft.wants_snapshot and bases(cluster.disk(victim)) != old,
+        "replaces the log": lambda: raft.loading,
+        "has replaced the log": lambda: not raft.wants_snapshot and not raft.loading,
+    }
+    cluster.until(reached[stage])
+    assert len(cluster.told(MetadataSnapshotLoaded)) == ("log" in stage)
     cluster.world.power_loss(victim)
     cluster.run(100)
     cluster.world.start(victim)
