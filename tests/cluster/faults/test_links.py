@@ -28,6 +28,7 @@ from barnabas.cluster.faults.links.control import LinkControl
 from barnabas.cluster.faults.links.proxy import Proxy, _Side
 from barnabas.cluster.faults.links.pump import MOST_HELD
 from barnabas.cluster.launch.backends import NotPossible
+from support.loop_clock import skip_ms, stop_clock
 from support.real_clusters import Home, eventually, home
 
 HEAD, TAIL = b"x" * 300_000, b"the end"
@@ -76,6 +77,7 @@ class Stage:
         self._server: asyncio.Server | None = None
         self._came: asyncio.Queue[Peer] = asyncio.Queue()
         self._there: list[Peer] = []
+        self._here: list[Peer] = []
 
     async def listen(self) -> None:
         """Node 2 starts. Returns when node 1 can connect to it."""
@@ -104,9 +106,14 @@ class Stage:
         writer.close()
         return True
 
+    async def connect(self) -> Peer:
+        """Node 1 connects to the proxy."""
+        self._here.append(Peer(*await asyncio.open_connection(*self.gate)))
+        return self._here[-1]
+
     async def join(self) -> tuple[Peer, Peer]:
         """Node 1 connects to node 2. Return both ends."""
-        near = Peer(*await asyncio.open_connection(*self.gate))
+        near = await self.connect()
         near.say(b"hello")
         while True:  # skip connections that only tested the port
             far = await asyncio.wait_for(self._came.get(), 5)
@@ -140,6 +147,8 @@ async def stage() -> AsyncIterator[Stage]:
     finally:
         if made._server is not None:
             await made.die()
+        for peer in made._here:
+            peer.close()
         proxy.close()
         await asyncio.sleep(0.01)
     assert complaints == []
@@ -287,7 +296,7 @@ async def test_who_is_cut_off_does_not_hear_of_a_death_before_it_is_healed(on: S
     await on.die()
     assert await near.hears_nothing()
     assert await on.lets_in()  # the proxy still accepts a test connection
-    late = Peer(*await asyncio.open_connection(*on.gate))
+    late = await on.connect()
     late.say(b"is anybody there")
     assert await late.hears_nothing()
     on.proxy.obey(Heal([(1, 2), (2, 1)]))
@@ -300,7 +309,7 @@ async def test_who_is_cut_off_does_not_hear_of_a_death_before_it_is_healed(on: S
 async def test_a_connection_that_is_made_while_cut_off_is_joined_when_healed(on: Stage) -> None:
     await on.listen()
     on.proxy.obey(ChangeLink([(2, 1)], held=True))
-    late = Peer(*await asyncio.open_connection(*on.gate))
+    late = await on.connect()
     late.say(b"hello")
     assert await late.hears_nothing()
     on.proxy.obey(Heal([(2, 1)]))
@@ -319,7 +328,7 @@ async def test_connections_that_give_up_while_cut_off_are_forgotten(on: Stage) -
     await on.listen()
     on.proxy.obey(ChangeLink([(1, 2)], held=True))
     for _ in range(20):
-        Peer(*await asyncio.open_connection(*on.gate)).close()
+        (await on.connect()).close()
 
     async def none() -> bool:
         return not on.proxy._behaviours[1, 2].pumps
@@ -335,17 +344,23 @@ async def test_a_delay_is_added_once_and_keeps_the_order(on: Stage) -> None:
     await on.listen()
     near, far = await on.join()
     on.proxy.obey(ChangeLink([(1, 2)], delay_ms=200, jitter_ms=50))
-    began = time.monotonic()
-    near.say(b"0")
-    assert await far.hear(1) == b"0"
-    one = time.monotonic() - began
-    assert one >= 0.2
-    began = time.monotonic()
-    for number in range(50):
-        near.say(b"%02d" % number)
-        await asyncio.sleep(0.005)  # or all would travel as one piece
+    [pump], loop = on.proxy._behaviours[1, 2].pumps, asyncio.get_running_loop()
+    stop_clock()
+    try:
+        for number in range(50):
+            near.say(b"%02d" % number)
+            while pump._size < 2 * (number + 1):  # noqa: ASYNC110  or all would travel as one piece
+                await asyncio.sleep(0)
+            skip_ms(1)
+        skip_ms(149)
+        pump.run()
+        assert pump._size == 100, "nothing passes before the delay is over"
+        skip_ms(101)
+        pump.run()
+        assert pump._size == 0, "all are late together, not one after the other"
+    finally:
+        del loop.time
     assert await far.hear(100) == b"".join(b"%02d" % number for number in range(50))
-    assert time.monotonic() - began < 10 * one, "all are late together, not one after the other"
 
 
 @played

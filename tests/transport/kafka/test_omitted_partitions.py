@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 
-from barnabas import Cluster
 from barnabas.actors.messages.consume import ConsumePartition
 from barnabas.actors.messages.envelope import Partition
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.omitted_partitions import OmittedPartitions
-from support.kafka_client import KafkaClient, batch, values
+from support.kafka_client import batch, values
+from support.worlds.acl_world import ONE_NODE
+from support.worlds.kafka_world import KafkaCluster
 
 BUSY, EMPTY = (ConsumePartition(Partition("t", index), -1, 0, 1000) for index in range(2))
 
@@ -34,12 +33,16 @@ def test_a_fetch_for_all_partitions_waits_as_usual():
 
 @pytest.mark.parametrize(("min_bytes", "max_wait_ms", "early"), [(1, 10_000, True), (2, 300, False)])
 def test_a_client_gets_an_early_response_unless_it_wants_large_ones(min_bytes, max_wait_ms, early):
-    with Cluster(brokers=1, isolation="thread") as cluster, KafkaClient(cluster.kafka) as client:
+    cluster = KafkaCluster(shape=ONE_NODE)
+    cluster.machines.start()
+    cluster.until(lambda: cluster.listener("b1").serving)
+    with cluster.connect("b1") as client:
         busy, empty = client.create("busy"), client.create("empty")
-        client.produce("busy", batch(b"one"))
+        client.produce("busy", batch(b"one", timestamp=1))
         assert values(client.fetch(busy).records) == [b"one"]
         wanted = fetch.FetchTopic(topic_id=empty.topic_id, partitions=[fetch.FetchPartition(0)])
-        began = time.monotonic()
+        began = cluster.world.now
         answer = client.ask(fetch.FetchRequest(max_wait_ms=max_wait_ms, min_bytes=min_bytes, topics=[wanted]))
-        assert (time.monotonic() - began < 0.9 * max_wait_ms / 1000) == early
+        waited_ms = (cluster.world.now - began) / 1000
+        assert waited_ms < 20 if early else waited_ms >= max_wait_ms - 1  # timers count whole milliseconds
         assert answer.responses[0].partitions[0].error_code == 0
