@@ -86,7 +86,7 @@ class Load:
         return thread
 
     def _next(self, topic: str) -> bytes:
-        time.sleep(0.005)
+        time.sleep(0.02)
         self.sent[topic] += 1
         return b"%d" % self.sent[topic]
 

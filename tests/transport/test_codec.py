@@ -8,6 +8,7 @@ import sys
 import textwrap
 from contextlib import suppress
 from enum import Enum
+from functools import cache
 from importlib import import_module
 from pkgutil import walk_packages
 from types import UnionType
@@ -34,6 +35,7 @@ KINDS = wire_messages()
 INTEGERS = st.integers(-(2**63), 2**63 - 1)
 
 
+@cache
 def anything(kind: Any) -> st.SearchStrategy[Any]:
     """Return a strategy for the values of a field's type."""
     kind = getattr(kind, "__supertype__", kind)
