@@ -2,6 +2,7 @@
 
 import json
 import sys
+from io import StringIO
 from pathlib import Path
 
 import pytest
@@ -108,7 +109,8 @@ def test_a_later_start_is_secure_unless_it_is_told_otherwise(place):
 
 
 def test_the_lines_of_up_work_when_they_are_pasted(place):
-    printed, program = (place.directory / "up.txt").read_text(), {}
+    printed = (place.directory / "up.txt").read_text()
+    program = {"open": lambda path: StringIO(Path(path).read_text())}  # the line for pasting does not close its file
     exec(printed[printed.index("config = {") : printed.index("\n}\n") + 2], program)
     config = program["config"]
     assert config["sasl.password"] not in printed

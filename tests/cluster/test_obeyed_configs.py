@@ -87,7 +87,8 @@ def test_a_short_session_is_refused_and_the_offsets_topic_has_its_size(cluster):
         assert "Invalid session timeout" in consumer.poll(60).error().str()
     finally:
         consumer.close()
-    [topic] = cluster.admin().describe_topics(["__consumer_offsets"])
+    with cluster.admin() as admin:
+        [topic] = admin.describe_topics(["__consumer_offsets"])
     assert [len(partition.replicas) for partition in topic.partitions] == [3, 3]
 
 

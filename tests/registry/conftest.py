@@ -1,4 +1,4 @@
-"""One cluster with a registry for all tests of a worker. Each test has subjects of its own."""
+"""One cluster with a registry for all tests of a file. Each test has subjects of its own."""
 
 import uuid
 
@@ -8,7 +8,7 @@ from barnabas import Cluster
 from support.registry import Rest
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def registry_cluster():
     with Cluster(brokers=1, registry=True) as cluster:
         yield cluster

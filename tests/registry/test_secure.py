@@ -5,7 +5,7 @@ import json
 import sys
 import threading
 from base64 import b64encode
-from contextlib import closing
+from contextlib import ExitStack, closing
 from http.client import HTTPSConnection
 from itertools import count
 
@@ -81,20 +81,22 @@ def call(cluster, authorization, method="GET", path="/schemas/types", body=None)
         return response.status, response.getheader("WWW-Authenticate"), json.loads(response.read())
 
 
-def client(cluster, user):
-    return SchemaRegistryClient(cluster.client_config("schema-registry", user))
+@pytest.fixture
+def client(cluster):
+    with ExitStack() as stack:
+        yield lambda user: stack.enter_context(SchemaRegistryClient(cluster.client_config("schema-registry", user)))
 
 
 def written(cluster):
     return "".join(path.read_text() for path in cluster.directory.glob("*/events.jsonl"))
 
 
-def test_a_serializer_registers_with_the_acl_of_its_producer_and_each_user_reads(cluster, admin):
+def test_a_serializer_registers_with_the_acl_of_its_producer_and_each_user_reads(client, cluster, admin):
     admin.create_acls(acls_for("writer", "write", topic="orders"))
     await_metadata(admin)
     value, order = SerializationContext("orders", MessageField.VALUE), record("Order", "n")
-    framed = AvroSerializer(client(cluster, "writer"), order)({"n": 7}, value)
-    reader = client(cluster, "reader")
+    framed = AvroSerializer(client("writer"), order)({"n": 7}, value)
+    reader = client("reader")
     assert AvroDeserializer(reader)(framed, value) == {"n": 7}
     assert reader.lookup_schema("orders-value", Schema(order, "AVRO")).version == 1
     assert reader.test_compatibility("orders-value", Schema(order, "AVRO"))

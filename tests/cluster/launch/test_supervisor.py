@@ -498,7 +498,8 @@ def test_a_launcher_may_delete_for_longer_than_its_program_waits_for_a_sign(monk
         [sys.executable, "-c", slow], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
     )
     assert launcher._process.stdout is not None
-    launcher._answers = launcher._process.stdout.fileno()
+    launcher._answers = os.dup(launcher._process.stdout.fileno())
+    launcher._process.stdout.close()
     launcher.close()
     assert launcher._process.returncode == 0
 

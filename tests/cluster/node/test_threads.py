@@ -207,8 +207,10 @@ def test_a_cut_has_two_directions_and_heals() -> None:
 
 def test_what_the_cluster_file_says_of_brokers_holds_until_it_is_altered() -> None:
     name = "producer.id.expiration.ms"
-    with Cluster(config=parse(f"[broker]\n{name} = 5000\n[[node]]\nid = 1\n"), isolation="thread") as cluster:
-        admin = cluster.admin()
+    with (
+        Cluster(config=parse(f"[broker]\n{name} = 5000\n[[node]]\nid = 1\n"), isolation="thread") as cluster,
+        cluster.admin() as admin,
+    ):
 
         def found() -> tuple[str, str]:
             [entry] = [entry for entry in admin.describe_broker_configs(1) if entry.name == name]

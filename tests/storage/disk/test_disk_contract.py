@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from random import Random
 
@@ -129,9 +130,9 @@ def apply(disk: Flushable, step: Step, flush: FlushTask | None) -> tuple[bool, F
 @settings(max_examples=400)
 @given(st.lists(steps, max_size=40))
 def test_both_disks_show_what_a_dict_shows_after_every_step(program: list[Step]) -> None:
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory() as directory, closing(RealDisk(Path(directory), open_files=2)) as real:
         model = Model()
-        disks: list[Flushable] = [RealDisk(Path(directory), open_files=2), MemoryDisk(Random(1))]
+        disks: list[Flushable] = [real, MemoryDisk(Random(1))]
         flushes: list[FlushTask | None] = [None, None]
         for step in program:
             try:
@@ -148,7 +149,6 @@ def test_both_disks_show_what_a_dict_shows_after_every_step(program: list[Step])
             assert disks[0].synced == disks[1].synced
             assert disks[0].dirty() == disks[1].dirty()
         assert disks[1].usage() == sum(map(len, model.files.values()))  # type: ignore[attr-defined]
-        disks[0].close()
 
 
 @pytest.fixture(params=["real", "memory"])

@@ -612,18 +612,18 @@ def test_a_name_that_cannot_be_changed_does_not_fail_the_disk(
     assert disk.failed is None
     disk.append("orders-0/a", b"2")
     assert disk.read("orders-0/a", 0, 9) == b"12"
+    disk.close()
 
 
 @pytest.mark.parametrize("isolated", [True, False])
 def test_a_directory_that_somebody_took_away_fails_the_flush_only_if_nobody_wants_to_hear_of_it(
-    tmp_path: Path, isolated: bool
+    disk: RealDisk, tmp_path: Path, isolated: bool
 ) -> None:
-    disk = RealDisk(tmp_path)
     if isolated:
         disk.isolate("orders-0")
     disk.replace("orders-0/log-start", b"1")
     disk.append("bills-0/log", b"1")
-    (tmp_path / "orders-0").rename(tmp_path / "elsewhere")
+    (tmp_path / "data/orders-0").rename(tmp_path / "elsewhere")
     flush = disk.start_flush()
     if not isolated:
         with pytest.raises(StorageError, match="No such file"):

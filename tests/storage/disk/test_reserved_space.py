@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 
@@ -50,11 +50,12 @@ def system(tmp_path: Path) -> Full:
 
 
 @pytest.fixture
-def disk(tmp_path: Path, system: Full) -> RealDisk:
+def disk(tmp_path: Path, system: Full) -> Iterator[RealDisk]:
     clock = iter(range(1_000_000))
     disk = RealDisk(tmp_path, reserve=1, system=system, clock=lambda: float(next(clock)))
     disk.lock()
-    return disk
+    yield disk
+    disk.close()
 
 
 def test_a_node_writes_on_where_others_have_filled_the_disk_and_keeps_room_again_later(
@@ -110,7 +111,8 @@ def test_files_are_made_of_those_that_are_kept_where_no_inodes_are_left(
 
 
 def test_a_disk_that_nobody_has_locked_keeps_nothing(tmp_path: Path) -> None:
-    RealDisk(tmp_path, reserve=1).append("a", b"1")
+    with closing(RealDisk(tmp_path, reserve=1)) as disk:
+        disk.append("a", b"1")
     assert not (tmp_path / ".kept").exists()
 
 

@@ -4,6 +4,7 @@ meanwhile.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
@@ -145,8 +146,10 @@ def test_records_of_another_leader_in_the_same_place_are_not_given() -> None:
 
 
 @pytest.fixture(params=["real", "memory"])
-def disk(request: pytest.FixtureRequest, tmp_path: Path) -> RealDisk | MemoryDisk:
-    return RealDisk(tmp_path, open_files=16) if request.param == "real" else MemoryDisk(Random(1))
+def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RealDisk | MemoryDisk]:
+    made = RealDisk(tmp_path, open_files=16) if request.param == "real" else MemoryDisk(Random(1))
+    yield made
+    made.close()
 
 
 @pytest.mark.parametrize("size", [1000, 300_000], ids=["small", "large"])
@@ -167,8 +170,8 @@ def test_a_deleted_topic_is_read_to_its_end(disk: RealDisk | MemoryDisk, size: i
     assert whole.endswith(read_all(second, 100_000))
 
 
-def test_no_more_deleted_files_are_kept_open_than_there_are_descriptors_for(tmp_path: Path) -> None:
-    disk = RealDisk(tmp_path, open_files=16)
+@pytest.mark.parametrize("disk", ["real"], indirect=True)
+def test_no_more_deleted_files_are_kept_open_than_there_are_descriptors_for(disk: RealDisk) -> None:
     for name in "abc":
         disk.append(name, name.encode() * 10)
     held = {name: disk.hold(name) for name in "abc"}

@@ -296,11 +296,11 @@ def test_messages_of_a_connection_without_a_known_descriptor_are_dropped() -> No
 
 def test_a_frame_that_is_too_large_costs_its_sender_the_connection_and_nobody_else_anything() -> None:
     with start(bind=ANY_PORT) as server, start() as client, raw(zmq.DEALER, server.endpoint) as peer:
-        monitor = peer.get_monitor_socket(zmq.EVENT_DISCONNECTED)
-        assert still_serves(server, client)
-        peer.send(b"x" * (MAX_FRAME + 1))
-        assert monitor.poll(int(LIMIT * 1000)), "the connection ends"
-        peer.disable_monitor()
+        with peer.get_monitor_socket(zmq.EVENT_DISCONNECTED) as monitor:
+            assert still_serves(server, client)
+            peer.send(b"x" * (MAX_FRAME + 1))
+            assert monitor.poll(int(LIMIT * 1000)), "the connection ends"
+            peer.disable_monitor()
         assert still_serves(server, client)
 
 
@@ -465,7 +465,8 @@ def knock(listener: socket.socket | None, endpoint: str, accepts: int = 0) -> bo
     async def run() -> bool:
         async def stop_listening() -> None:
             for _ in range(accepts):
-                await asyncio.get_running_loop().sock_accept(listener)
+                accepted, _ = await asyncio.get_running_loop().sock_accept(listener)
+                accepted.close()
             listener.close()
 
         task = asyncio.create_task(stop_listening()) if listener is not None and accepts else None

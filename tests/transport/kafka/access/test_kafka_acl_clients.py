@@ -33,8 +33,9 @@ def cluster():
         broker_configs={AUTHORIZER: STANDARD_AUTHORIZER},
     ) as cluster:
         own = acls_for("ANONYMOUS", ["alter", "alter_configs"], cluster=True)
-        cluster.admin().create_acls(own + acls_for("ANONYMOUS", "describe", topic="wages"))
-        cluster.admin().create_acls(acls_for("ANONYMOUS", "write", topic="other"))
+        with cluster.admin() as admin:
+            admin.create_acls(own + acls_for("ANONYMOUS", "describe", topic="wages"))
+            admin.create_acls(acls_for("ANONYMOUS", "write", topic="other"))
         with KafkaClient(cluster.kafka) as client:
             assert eventually(lambda: client.metadata("other", create=False).error_code != 29)
         yield cluster
@@ -119,7 +120,8 @@ def test_kafka_python_manages_acls_and_users(cluster):
             [of.UserScramCredentialUpsertion("bob", of.ScramMechanism.SCRAM_SHA_256, "w")]
         )
         assert "bob" in client.describe_user_scram_credentials()
-        assert "bob" in [user.name for user in cluster.admin().list_users()]
+        with cluster.admin() as admin:
+            assert "bob" in [user.name for user in admin.list_users()]
     finally:
         client.close()
 
