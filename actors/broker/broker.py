@@ -307,6 +307,8 @@ class Broker(Actor):
             for partition in self.fetchers.answered(sender, message, self.lifecycle.broker_epoch, ctx):
                 self._unsynced[partition] = None
                 self.cleaner.client_served()
+            if self.writes.purgatory.in_doubt:
+                self._resolve_doubts(ctx)
         elif type(message) is Produce and message.kafka_client and not self.roles.pending:
             self.cleaner.client_served()  # Kafka clients name no leader epoch, so they never wait for metadata
             self.writes.produce(sender, message, ctx)
@@ -622,6 +624,14 @@ class Broker(Actor):
         except PARTITION_ERRORS as error:
             self.roles.failed(replica.partition, error, ctx)
 
+    def _resolve_doubts(self, ctx: Context) -> None:
+        """Answer the writes that this broker took as leader, as far as it knows their fate as a follower."""
+        purgatory = self.writes.purgatory
+        for partition in list(purgatory.in_doubt):
+            replica = self.replicas[partition]
+            purgatory.resolve(partition, replica.log, replica.hw)
+        self.fetchers.poll(self.broker_epoch, ctx)  # without waiting for a flush, which may hang
+
     def _touched(self, replica: Replica) -> None:
         """The log of a replica waits for a flush."""
         self._unsynced[replica.partition] = None
@@ -645,6 +655,8 @@ class Broker(Actor):
                 replica.hw = hw
                 self.follower_fetches.sessions.hw_moved(partition, ctx)
                 self.reads.committed(partition)
+            elif leading.inherited is not None:
+                self.isr_maintenance.report_inherited(leading, hw, ctx)
             self.coordinator_logs.committed(replica, ctx)
             self.record_deletion.progressed(replica, ctx)
             leading.held = not (leading.enough and self.lifecycle.holds_lease(ctx.now))

@@ -86,14 +86,25 @@ class IsrMaintenance:
                 # the new epoch.
                 continue
             # An error answer also contains the committed state, which may include an earlier copy of this proposal.
-            if result.partition_epoch > leading.partition_epoch:
+            changed = result.partition_epoch > leading.partition_epoch
+            if changed:
                 leading.commit(result.isr, result.partition_epoch, result.min_insync)
-                self._changed(replica, leading, ctx)
             elif leading.proposal is change:
                 leading.proposal = None
+            if change.inherited is not None and result.error is ErrorCode.NONE:
+                leading.inherited, changed = None, True
+            if changed:
+                self._changed(replica, leading, ctx)
         if any(result.error is ErrorCode.NOT_CONTROLLER for result in answer.results):
             ctx.set_timer(ProposalTimer(), PROPOSAL_PAUSE_MS)
         else:
+            self.propose(ctx)
+
+    def report_inherited(self, leading: PartitionLeaderRole, hw: int, ctx: Context) -> None:
+        """Tell the controller of the records of earlier epochs that the leader is about to commit."""
+        change = leading.propose_inherited(hw, self._followers.eligible)
+        if change is not None:
+            self._proposals.propose(change)
             self.propose(ctx)
 
     def consider(self, partitions: Sequence[Partition], ctx: Context) -> None:
@@ -125,3 +136,4 @@ class IsrMaintenance:
             self._proposals.propose(change)
         elif len(leading.followers) >= len(leading.isr):
             self._followers.consider(replica, leading, ctx)
+        self.report_inherited(leading, replica.hw, ctx)  # again, if the controller has refused it

@@ -18,6 +18,7 @@ from ..kernel import Context
 from ..messages.delete_records import DeleteRecords
 from ..messages.envelope import Partition
 from ..metadata.image import MetadataImage
+from ..metadata.state import PartitionState
 from ..replication.fetchers import Fetchers
 from ..replication.follower_fetches import FollowerFetches
 from ..replication.isr_proposals import IsrProposals
@@ -178,14 +179,21 @@ class RoleChanges:
         broker = self._broker
         partition = replica.partition
         state = broker.image.partitions.get(partition)
+        leader, epoch = (-1, -1) if state is None else (state.leader, state.leader_epoch)
+        if replica.leading is not None and state is not None and self._will_follow(state):
+            broker.writes.purgatory.hand_over(partition, replica.hw, leader, epoch, ctx.now)
+        else:
+            broker.writes.purgatory.fail(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, leader, epoch)
         if replica.leading is not None:
             broker.coordinator_logs.ended(partition, ctx)
             broker.isr_proposals.settle(partition)
-            leader, epoch = (-1, -1) if state is None else (state.leader, state.leader_epoch)
-            broker.writes.purgatory.fail(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER, leader, epoch)
             broker.record_deletion.refuse(partition, ctx)
         elif replica.following is not None:
             broker.fetchers.leave(replica.leader, partition)
+
+    def _will_follow(self, state: PartitionState) -> bool:
+        """Whether this broker can fetch from another leader."""
+        return state.leader not in (-1, self._me) and self._me in state.replicas
 
     def _lower(self, replica: Replica, ctx: Context, offset: int) -> Generation | None:
         return self._broker.replica_manager.lower(replica, offset, ctx.disk)

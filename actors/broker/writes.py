@@ -228,9 +228,8 @@ class Writes:
             deadline = Millis(ctx.now + max(request.timeout_ms, FLUSH_TIMEOUT_MS))
         else:
             return ProducedBatch(partition, ErrorCode.NONE, base, log.start, append_time=time)
-        self.purgatory.watch(
-            partition, base + header.count, replica.leader_epoch, sender, request.id, base, deadline, time
-        )
+        end, idempotent = base + header.count, header.producer_id >= 0
+        self.purgatory.watch(partition, end, replica.leader_epoch, sender, request.id, base, deadline, time, idempotent)
         if first is not None:
             repeated.append(replica)
         return None

@@ -18,7 +18,7 @@ from ..messages.brokers import AlteredPartition, AlterPartition, IsrChange, Part
 from ..messages.envelope import Partition
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord, PartitionChanged
-from ..metadata.state import PartitionState
+from ..metadata.state import InheritedLog, PartitionState
 from .partition_elections import isr_change
 from .write_queue import ControllerResult
 
@@ -61,7 +61,7 @@ def broker_error(image: MetadataImage, broker: int, epoch: int) -> ErrorCode:
 
 
 def _check(image: MetadataImage, broker: int, change: IsrChange) -> PartitionChanged | ErrorCode:
-    """Return the change as a record, or an error, or NONE if the partition already has this ISR."""
+    """Return the change as a record, or an error, or NONE if the proposal changes nothing."""
     state = image.partitions.get(Partition(*change.partition))
     if state is None:
         return ErrorCode.UNKNOWN_TOPIC_ID
@@ -69,7 +69,8 @@ def _check(image: MetadataImage, broker: int, change: IsrChange) -> PartitionCha
     if error is not ErrorCode.NONE:
         return error
     members = [member for member, _ in change.isr]
-    if set(members) == set(state.isr) and len(members) == len(state.isr):
+    inherited = state.inherited if change.inherited is None else InheritedLog(change.leader_epoch, *change.inherited)
+    if set(members) == set(state.isr) and len(members) == len(state.isr) and inherited == state.inherited:
         return ErrorCode.NONE
     if change.partition_epoch < state.partition_epoch:
         return ErrorCode.INVALID_UPDATE_VERSION
@@ -78,7 +79,7 @@ def _check(image: MetadataImage, broker: int, change: IsrChange) -> PartitionCha
     for member, epoch in change.isr:
         if not _eligible(image, state, member, epoch):
             return ErrorCode.INELIGIBLE_REPLICA
-    record = isr_change(image, state, members)
+    record = isr_change(image, state, members, inherited)
     assert record is not None, f"{change!r} changes {state!r}"
     return record
 

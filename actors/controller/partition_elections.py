@@ -33,7 +33,7 @@ from ..messages.envelope import Partition
 from ..metadata.elr_election import choose_eligible, kept
 from ..metadata.image import MetadataImage
 from ..metadata.records import PartitionChanged
-from ..metadata.state import Claim, PartitionState
+from ..metadata.state import Claim, InheritedLog, PartitionState
 from .reassignment_steps import arrived
 
 Eligible = Callable[[int], bool]
@@ -151,6 +151,7 @@ def settle(
         adding=list(after.adding),
         claims=[claim for claim in claims if claim not in before.claims],
         offline=list(offline),
+        inherited=after.inherited if after.inherited != before.inherited else None,
     )
 
 
@@ -274,7 +275,9 @@ def give_way(image: MetadataImage, before: PartitionState, broker: int, heirs: s
     return None if change is None or change.leader == -1 else change
 
 
-def isr_change(image: MetadataImage, before: PartitionState, isr: Sequence[int]) -> PartitionChanged | None:
+def isr_change(
+    image: MetadataImage, before: PartitionState, isr: Sequence[int], inherited: InheritedLog | None = None
+) -> PartitionChanged | None:
     """Return the record for a checked proposal of the leader. Replicas that leave join the ELR if the ISR becomes too
     small. The change may complete a reassignment.
     """
@@ -286,6 +289,7 @@ def isr_change(image: MetadataImage, before: PartitionState, isr: Sequence[int])
         isr=members,
         elr=_ordered(before, [b for b in (*before.elr, *left) if b not in members]),
         last_known_elr=tuple(b for b in before.last_known_elr if b not in members),
+        inherited=inherited or before.inherited,
     )
     eligible = _others(image, before, set())
     moved = arrived(after)

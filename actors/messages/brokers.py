@@ -103,12 +103,16 @@ class HeartbeatReply(Message, frozen=True):
 class IsrChange(Part, frozen=True):
     """A proposed ISR, as (broker id, broker epoch) pairs (KIP-903). The controller accepts it only if the partition
     epoch still matches.
+
+    `inherited`: all members have the log with which this leader began. It gives the epoch of the last record and the
+    end of that log (`elr_election`).
     """
 
     partition: Partition
     leader_epoch: int
     partition_epoch: int
     isr: list[tuple[int, int]]
+    inherited: tuple[int, int] | None = None
 
 
 class AlterPartition(Message, frozen=True):

@@ -12,6 +12,11 @@ becomes the leader. The logs are compared by epoch first, as in Raft (§5.4.1). 
 record that any of them has. Members that could prove nothing at all are in `last_known_elr`, and already count as
 failed. A member that needs no claim becomes the leader at once.
 
+The epochs alone mislead in one case (Raft, figure 8). A leader of epoch 3 commits records of epoch 1 without writing
+one of its own, and an older disk ends with abandoned records of epoch 2. So if epochs lie between its last record and
+its own, a leader reports that log to the controller before it commits it (`InheritedLog`). A claim that reaches the end
+of this log then counts as one of the leader's epoch. A controller of 0.3.0 accepts the report, and ignores it.
+
 If all records of a log have been deleted, its epoch checkpoint still has the epoch of the last one. A replica that
 started a new log and has received nothing yet does not know this epoch. Then only the end of its log counts: records
 are deleted only after their commit, so a log that ends before the start of such a log lacks committed records.
@@ -26,8 +31,9 @@ could not accept writes in this case anyway.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
-from .state import Claim, PartitionState
+from .state import Claim, InheritedLog, PartitionState
 
 
 def choose_eligible(state: PartitionState, eligible: Callable[[int], bool], min_insync: int) -> int:
@@ -41,9 +47,9 @@ def choose_eligible(state: PartitionState, eligible: Callable[[int], bool], min_
     if not able:
         return -1
     begun = max((claims[member].end for member in members if member in claims and claims[member].epoch < 0), default=0)
-    best = max(able, key=lambda claim: _log(claim, begun))
-    most = _log(best, begun)
-    witnesses = sum(_log(claims[member], begun) <= most for member in members if member in claims)
+    rank = partial(_log, begun=begun, inherited=state.inherited)
+    best = max(able, key=rank)
+    witnesses = sum(rank(claims[member]) <= rank(best) for member in members if member in claims)
     enough = witnesses >= _needed(state, min_insync)
     return best.broker if enough else -1
 
@@ -55,9 +61,12 @@ def _needed(state: PartitionState, min_insync: int) -> int:
     return max(1, min(min_insync - len(state.last_known_elr), len(state.elr)))
 
 
-def _log(claim: Claim, begun: int) -> tuple[int, int]:
+def _log(claim: Claim, begun: int, inherited: InheritedLog | None) -> tuple[int, int, int]:
     """Return the sort key of a log. An empty log starts and ends at `begun`."""
-    return (claim.epoch if claim.end >= begun else -2), claim.end
+    epoch = claim.epoch if claim.end >= begun else -2
+    if inherited is not None and epoch == inherited.epoch and claim.end >= inherited.end:
+        return inherited.leader_epoch, epoch, claim.end
+    return epoch, epoch, claim.end
 
 
 def kept(claims: Sequence[Claim], elr: Sequence[int]) -> tuple[Claim, ...]:

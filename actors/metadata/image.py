@@ -343,6 +343,7 @@ class MetadataImage:
             claims=kept((*before.claims, *record.claims), record.elr),
             offline=tuple(record.offline),
             recovered=before.recovered and record.leader == -1,
+            inherited=None if record.unclean else record.inherited or before.inherited,
         )
         after = replace(after, pristine=self._pristine(after))
         self._check_partition(after)

@@ -15,7 +15,7 @@ from ..messages.acls import Acl
 from ..messages.admin import PartitionOutcome
 from ..messages.envelope import Partition, TopicId
 from ..messages.security import QuotaEntity, ScramCredential
-from .state import Claim, Voter
+from .state import Claim, InheritedLog, Voter
 
 
 class MetadataRecord(msgspec.Struct, frozen=True, array_like=True, tag=True):
@@ -111,6 +111,7 @@ class PartitionChanged(MetadataRecord, frozen=True):
       old ones.
     - `claims`: only the new ones. Earlier claims remain valid while their broker is in the ELR (KIP-966).
     - `offline`: all replicas whose brokers cannot use their files.
+    - `inherited`: None if unchanged. An unclean election ends it.
     """
 
     partition: Partition
@@ -126,6 +127,7 @@ class PartitionChanged(MetadataRecord, frozen=True):
     adding: list[int] = []
     claims: list[Claim] = []
     offline: list[int] = []
+    inherited: InheritedLog | None = None
 
 
 class ProducerIdsTaken(MetadataRecord, frozen=True):

@@ -61,6 +61,14 @@ class Claim(msgspec.Struct, frozen=True, array_like=True):
     end: int
 
 
+class InheritedLog(msgspec.Struct, frozen=True, array_like=True):
+    """The log with which the leader of `leader_epoch` began, and which all in-sync replicas had (`elr_election`)."""
+
+    leader_epoch: int
+    epoch: int  # of its last record
+    end: int
+
+
 class PartitionState(msgspec.Struct, frozen=True, array_like=True):
     """A partition. `replicas[0]` is the preferred leader; `leader` is -1 if no replica can lead.
 
@@ -72,6 +80,7 @@ class PartitionState(msgspec.Struct, frozen=True, array_like=True):
     - `offline`: replicas whose brokers are running, but cannot use their files. They are not in the ISR and may not
       lead.
     - `recovered`: the partition has had no leader since a recovery from a minority of the voters (`elr_election`).
+    - `inherited`: the last log of earlier epochs that a leader has reported before it committed it.
 
     During a reassignment (KIP-455), `replicas` has the old replicas, followed by those that are being added. `target`
     has the new replicas in their order, and `adding` those of them that are not among the old ones. Otherwise both are
@@ -92,6 +101,7 @@ class PartitionState(msgspec.Struct, frozen=True, array_like=True):
     pristine: bool = False
     offline: tuple[int, ...] = ()
     recovered: bool = False
+    inherited: InheritedLog | None = None
 
     @property
     def moving(self) -> bool:

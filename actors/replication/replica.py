@@ -8,6 +8,9 @@ The rules for a leader are:
 - The high watermark is the smallest counted end of all members of the *maximal* ISR. This set contains the committed
   members and those of an unanswered proposal, since the controller may have committed either. The high watermark never
   goes back. It does not move while the ISR has fewer than min.insync members (KAFKA-15583).
+- Records of earlier epochs are committed all at once. If epochs lie between the last of them and the leader's, they
+  wait for a record of this epoch, or until the controller knows them (`elr_election`). This matters only where a
+  spoilt disk must be survived: with durability "fsync", and min.insync above 1.
 - The ISR and min.insync always come from the same committed state. With a newer ISR and an older, lower min.insync, the
   leader would commit records without a replica that the controller still keeps in the ELR.
 - For each member, only the progress that it has proven in this leader epoch and since its last start counts (KIP-320).
@@ -52,6 +55,10 @@ class PartitionLeaderRole(LeaderRole):
         # Acknowledgements of committed records are held back, because too few replicas are in sync or the lease has
         # ended.
         self.held = False
+        self._all_at_once = min_insync > 1 and not log.lazy
+        last = log.epochs.epoch_at(self.start - 1)
+        # The epoch of the last record and the end of the log at the election, while the controller must hear of them.
+        self.inherited = (last, self.start) if self._all_at_once and 0 <= last < self.epoch - 1 else None
 
     @property
     def maximal_isr(self) -> tuple[int, ...]:
@@ -76,6 +83,13 @@ class PartitionLeaderRole(LeaderRole):
 
     def high_watermark(self, present: int) -> int:
         """Return the high watermark that follows from the replicas' progress; never lower than `present`."""
+        low = self._common_end(present)
+        if low <= self.start and self._all_at_once and (low < self.start or self.inherited is not None):
+            return present
+        return low
+
+    def _common_end(self, present: int) -> int:
+        """Return the end up to which enough replicas, and all in sync, have the log; never lower than `present`."""
         if len(self.isr) < self.min_insync:
             return present
         low = -1
@@ -132,6 +146,14 @@ class PartitionLeaderRole(LeaderRole):
             return None
         return self._propose(tuple(member for member in self.isr if member not in slow), epochs)
 
+    def propose_inherited(self, hw: int, epochs: Callable[[int], int | None]) -> IsrChange | None:
+        """Propose to record the inherited log, if the high watermark waits for nothing else."""
+        if hw >= self.start:
+            self.inherited = None
+        if self.inherited is None or self.proposal is not None or self._common_end(hw) < self.start:
+            return None
+        return self._propose(self.isr, epochs, self.inherited)
+
     def _behind_ms(self, member: int, now: Millis) -> int:
         progress = self.followers.get(member)
         if progress is None:
@@ -140,7 +162,9 @@ class PartitionLeaderRole(LeaderRole):
             return 0
         return now - max(progress.caught_up_at, self.since)
 
-    def _propose(self, members: Sequence[int], epochs: Callable[[int], int | None]) -> IsrChange | None:
+    def _propose(
+        self, members: Sequence[int], epochs: Callable[[int], int | None], inherited: tuple[int, int] | None = None
+    ) -> IsrChange | None:
         isr = []
         for member in sorted(members):
             progress = self.followers.get(member)
@@ -148,7 +172,7 @@ class PartitionLeaderRole(LeaderRole):
             if member == self.me or epoch is None:
                 epoch = epochs(member)
             isr.append((member, -1 if epoch is None else epoch))
-        self.proposal = IsrChange(self.partition, self.epoch, self.partition_epoch, isr)
+        self.proposal = IsrChange(self.partition, self.epoch, self.partition_epoch, isr, inherited)
         return self.proposal
 
 

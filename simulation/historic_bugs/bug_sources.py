@@ -471,8 +471,8 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
         ),
         Change(
             "actors.metadata.elr_election",
-            "return (claim.epoch if claim.end >= begun else -2), claim.end",
-            "return claim.epoch, claim.end",
+            "epoch = claim.epoch if claim.end >= begun else -2",
+            "epoch = claim.epoch",
         ),
     ),
     "writers-of-deleted-records-are-unknown": (

@@ -9,7 +9,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Address, Millis
 from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.produce import Produced
-from support.logs import P0
+from support.logs import P0, grow, new_log
 from support.recording import Recording
 
 P1 = Partition(P0.topic, 1)
@@ -104,3 +104,19 @@ def test_all_that_leaves_at_once_is_one_answer_per_request() -> None:
     assert told == [(7, [P0, P1]), (8, [P0, P1])]
     acks.flush_replies(ctx)
     assert ctx.drain(Produced) == []
+
+
+@pytest.mark.parametrize("epoch", [3, 4], ids=["the same record", "another record"])
+def test_the_epoch_at_its_offset_decides_an_acknowledgement_in_doubt(epoch: int) -> None:
+    ctx, acks, log = Recording(), ProducePurgatory(), new_log()
+    for end in (1, 2, 3, 4):
+        acks.watch(P0, end, 3, ASKER, end, end - 1, Millis(5_000), idempotent=False)
+    refused = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    acks.hand_over(P0, 1, 2, 4, Millis(0))
+    assert answers(ctx, acks) == [(1, refused, -1)]  # the old leader had held it back
+    grow(log, "a", 3)
+    grow(log, "bc", epoch)
+    acks.resolve(P0, log, 2)
+    same, other = [(2, ErrorCode.NONE, 1), (4, refused, -1)], [(end, refused, -1) for end in (2, 3, 4)]
+    assert answers(ctx, acks) == (same if epoch == 3 else other)
+    assert len(acks) == (epoch == 3)

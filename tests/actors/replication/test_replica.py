@@ -319,3 +319,39 @@ def test_an_unfinished_copy_that_waits_for_a_marker_begins_again_with_a_new_lead
     copy.log.compact(purged)
     copy.follow(state(leader=2, epoch=5), nowhere)
     assert copy.log.end == end
+
+
+# --- Records of earlier epochs ---
+
+
+def elected(epoch: int, *, durability: str = "fsync", min_insync: int = 2) -> PartitionLeaderRole:
+    """Return a new leader whose log has three records of epoch 0."""
+    log = full_log(durability=durability)
+    log.assign_epoch(epoch)
+    return PartitionLeaderRole(1, log, state(isr=(1, 2), epoch=epoch), min_insync, Millis(0))
+
+
+def test_they_are_committed_all_at_once() -> None:
+    leader = elected(1)
+    fetch(leader, 2, 2)
+    assert leader.high_watermark(0) == 0
+    fetch(leader, 2, 3)
+    assert leader.high_watermark(0) == 3 and leader.propose_inherited(0, BROKER_EPOCHS.get) is None
+
+
+def test_after_an_epoch_without_records_they_wait_for_the_controller_or_for_a_new_record() -> None:
+    leader = elected(2)
+    assert leader.propose_inherited(0, BROKER_EPOCHS.get) is None  # the follower may lack them
+    fetch(leader, 2, 3)
+    assert leader.high_watermark(0) == 0
+    assert leader.propose_inherited(0, BROKER_EPOCHS.get).inherited == (0, 3)
+    grow(leader.log, "d", 2)
+    flush(leader.log)
+    fetch(leader, 2, 4)
+    assert leader.high_watermark(0) == 4
+
+
+def test_they_wait_for_nothing_where_no_spoilt_disk_is_survived() -> None:
+    for leader in (elected(2, durability="os"), elected(2, min_insync=1)):
+        fetch(leader, 2, 3)
+        assert leader.high_watermark(0) == 3
