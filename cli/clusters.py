@@ -2,6 +2,7 @@
 
 import argparse
 import itertools
+import signal
 import sys
 import time
 from collections.abc import Callable
@@ -305,6 +306,7 @@ def _watch(
         watching.run()
     except KeyboardInterrupt:
         say("stopping")
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # `down` sends it to a supervisor that is slow to end
     _, stubborn = stop(formatted.directory)
     say("stopped" + "".join(f"; node {process.node} had to be killed" for process in stubborn))
     return 0

@@ -85,7 +85,11 @@ def test_a_detached_cluster_has_a_process_that_starts_its_nodes_again(place: Hom
 def test_a_cluster_that_waits_to_start_its_only_node_is_stopped(place: Home) -> None:
     (place.directory / "one.toml").write_text('[cluster]\nrestart = "always"\n[[node]]\nid = 1\n')
     data = place.directory / "data"
-    with place.begin(["-m", "barnabas", "up", "one.toml", "--data", "data"]) as up:
+    with_late_sigterm = (  # as `down` sends it on a busy machine
+        "import atexit, os, runpy, signal; atexit.register(os.kill, os.getpid(), signal.SIGTERM);"
+        "runpy.run_module('barnabas', run_name='__main__')"
+    )
+    with place.begin(["-c", with_late_sigterm, "up", "one.toml", "--data", "data"]) as up:
         assert up.stdout is not None
         lines = iter(up.stdout.readline, "")
         list(itertools.takewhile(lambda line: not line.startswith("Ctrl-C"), lines))
