@@ -466,7 +466,7 @@ class AdminActor(Actor):
         pending = self._pending.pop(request_id)
         ctx.cancel_timer(AdminDue(request_id))
         if pending.changed_topic is not None and not isinstance(pending.command, DescribeCluster | QueryBroker):
-            self.leadership.unwant(pending.command.of)
+            self.leadership.release(pending.command.of)
 
     def _fail(self, request_id: int, failure: Failure, ctx: Context) -> None:
         token = self._pending[request_id].command.token

@@ -32,6 +32,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 from ..errors import ErrorCode
@@ -50,6 +51,8 @@ ABSENCE_VALID_MS = 5_000  # an older answer does not prove that a topic is still
 UNANSWERED_MAX_MS = 2_000  # so that a client soon finds a cluster that has returned
 FAILOVER_MS = 3_000  # how long a client without broadcasts asks for the successors of a dead broker ...
 FAILOVER_RETRY_MS = 100  # ... and its longest pause meanwhile
+DELETED_TOPICS = 10_000  # how many ids of deleted topics are remembered
+RELEASED_TOPICS = 1_000  # how many topics stay known after their release
 
 
 class FetchDue(Timer, frozen=True):
@@ -114,6 +117,7 @@ class LeadershipCache:
         self.why_silent = ""  # a sentence for users if a node runs another release, or its port is a wrong one
         self._all_topics = everything
         self._wanted: dict[str, None] = {}
+        self._released: dict[str, None] = {}  # the oldest first
         self._deleted_topics: dict[TopicId, int] = {}  # with a metadata offset at which the topic was gone
         self._requested_topics: dict[int, list[str]] = {}  # the topics of the requests since `_asking_since`
         self._answered_topics: dict[str, int] = {}  # topics about which a broker has answered, with the request's id
@@ -188,6 +192,23 @@ class LeadershipCache:
         """Stop asking for this topic."""
         self._wanted.pop(topic, None)
 
+    def release(self, topic: str) -> None:
+        """Stop asking for this topic, and drop it some time later. Without broadcasts its deletion goes unnoticed."""
+        self.unwant(topic)
+        self._released.pop(topic, None)
+        self._released[topic] = None
+        if len(self._released) <= RELEASED_TOPICS:
+            return
+        oldest = next(iter(self._released))
+        del self._released[oldest]
+        if self._all_topics or oldest in self._wanted:
+            return
+        self._answered_topics.pop(oldest, None)
+        self._denied.pop(oldest, None)
+        if (known := self.topics.pop(oldest, None)) is not None:
+            for index in range(known.partitions):
+                self.leaders.pop(Partition(known.id, index), None)
+
     def refresh(self, ctx: Context, within_ms: int = JITTER_MS) -> None:
         """The cached metadata has proved outdated: ask soon, unless a request is already outstanding."""
         if self._request is None and not self._timer_set:
@@ -240,6 +261,9 @@ class LeadershipCache:
 
     def on_message(self, message: Leadership | LeadershipUpdate, ctx: Context) -> list[Partition]:
         """Take a digest or a broadcast. Return the partitions that have a new leader or epoch, or were deleted."""
+        # Before the message, because the owner asks `was_deleted` about all topics that it deletes.
+        for topic in list(islice(self._deleted_topics, max(0, len(self._deleted_topics) - DELETED_TOPICS))):
+            del self._deleted_topics[topic]
         if isinstance(message, Leadership):
             return self._on_digest(message, ctx)
         return self._on_update(message, ctx)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.actors.clients import leadership_cache
 from barnabas.actors.clients.admin import AdminActor, AdminCallbacks
 from barnabas.actors.clients.commands import AlterCluster, Failure
 from barnabas.actors.clients.leadership_cache import LeadershipCache
@@ -62,3 +63,20 @@ def test_a_controller_that_another_one_names_is_asked_at_once_and_once() -> None
     world.run_until(lambda: outcomes.made == ["t"])
     assert world.time - began < 20
     assert [to for to, _ in world.requests(CreateTopic)] == ["b1/controller", "b2/controller"]
+
+
+def test_an_admin_without_broadcasts_keeps_only_its_newest_topics(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(leadership_cache, "RELEASED_TOPICS", 2)
+    world, outcomes, known = ClientWorld(), Outcomes(), LeadershipCache(["b1"])
+    monkeypatch.setattr(world, "publish", lambda frame: None)
+    world.start(AdminActor(known, outcomes))
+    for name in "abcde":
+        world.tell(AlterCluster.create_topic(name, name, 2, 3, {}))
+        world.run(200)
+        if name == "a":
+            known.want(name, world.ctx)
+        else:
+            world.delete(name)
+    assert outcomes.made == list("abcde")
+    assert list(known.topics) == [name for name in "abcde" if known.answered_about(name)] == list("ade")
+    assert len(known.leaders) == 6

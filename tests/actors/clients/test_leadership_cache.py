@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from barnabas.actors.clients import leadership_cache
 from barnabas.actors.clients.leadership_cache import FAILOVER_MS, SUCCESSION_JITTER_MS, LeadershipCache
 from barnabas.actors.kernel import Actor, Address, Context, Message, Timer
 from barnabas.actors.messages.envelope import Partition
@@ -216,3 +218,14 @@ def test_whatever_is_lost_the_truth_is_known_in_the_end(seed: int, loss: float, 
     for index in range(2):
         known = listener.known.leaders[Partition(topic.id, index)]
         assert known == (topic.leaders[index], topic.epochs[index])
+
+
+def test_only_the_newest_deletions_are_remembered_but_all_of_the_last_message(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(leadership_cache, "DELETED_TOPICS", 2)
+    world, listener, partition = listening()
+    ids = [world.create(name).id for name in "abcd"]
+    known, offset = listener.known, world.digest_offset
+    known.on_message(LeadershipUpdate("c", 1, world.controller_epoch, offset, offset + 1, deleted=ids), world.ctx)
+    assert all(map(known.was_deleted, ids))
+    known.on_message(frame(world, partition, 2, 1), world.ctx)
+    assert list(filter(known.was_deleted, ids)) == ids[2:]
