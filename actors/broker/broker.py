@@ -78,6 +78,7 @@ from .majority_watch import MajorityWatch
 from .metrics import Metrics
 from .offline_replicas import OfflineReplicas
 from .pending_roles import RolesTimer
+from .produce_purgatory import ProducePurgatory
 from .producer_expiration import ProducerExpiration
 from .producer_id_pool import ProducerIdPool, ProducerIdTimer
 from .queries import BrokerQueries
@@ -181,8 +182,9 @@ class Broker(Actor):
             self.roles.abandon,
             self.roles.changed,
         )
+        purgatory = ProducePurgatory()
         self.controlled_shutdown = ControlledShutdown(
-            self.lifecycle, self.replica_manager, self.roles.failed, config.stop_ms
+            self.lifecycle, self.replica_manager, purgatory, self.roles.failed, config.stop_ms
         )
         served = ServedPartitions(
             self.replicas, self.offline_replicas, self.metadata, self.lifecycle, self.controlled_shutdown
@@ -222,7 +224,7 @@ class Broker(Actor):
         )
         self.producer_ids = ProducerIdPool(config.id, self.controllers)
         self.reads = Reads(served, self.roles.failed)
-        self.writes = Writes(served, self._appended, self._advance, self.roles.failed)
+        self.writes = Writes(served, self._appended, self._advance, self.roles.failed, purgatory)
         self.hanging_transactions = HangingTransactions(served, self.writes.markers)
         self.overtaking_guard = self.writes.guard
         self.corrupt_logs = CorruptLogs(
@@ -628,9 +630,11 @@ class Broker(Actor):
         """Answer the writes that this broker took as leader, as far as it knows their fate as a follower."""
         purgatory = self.writes.purgatory
         for partition in list(purgatory.in_doubt):
-            replica = self.replicas[partition]
-            purgatory.resolve(partition, replica.log, replica.hw)
+            following = self.replicas[partition].following
+            assert following is not None, "the end of a role ends its doubts"
+            purgatory.resolve(partition, following.log, following.hw, following.leader_start)
         self.fetchers.poll(self.broker_epoch, ctx)  # without waiting for a flush, which may hang
+        self.controlled_shutdown.maybe_finish(ctx)
 
     def _touched(self, replica: Replica) -> None:
         """The log of a replica waits for a flush."""

@@ -25,6 +25,7 @@ from ...storage.log.log import Log
 from ..kernel import Context, Timer
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
 from .lifecycle import BrokerLifecycle
+from .produce_purgatory import ProducePurgatory
 from .replicas import Replicas
 
 COMPLETE = "controlled shutdown is complete"
@@ -37,12 +38,20 @@ class StopTimer(Timer, frozen=True):
 class ControlledShutdown:
     """The controlled shutdown of one broker."""
 
-    def __init__(self, lifecycle: BrokerLifecycle, logs: Replicas, failed: PartitionFailed, patience_ms: int) -> None:
+    def __init__(
+        self,
+        lifecycle: BrokerLifecycle,
+        logs: Replicas,
+        acks: ProducePurgatory,
+        failed: PartitionFailed,
+        patience_ms: int,
+    ) -> None:
         self.previous_broker_epoch = (
             -1
         )  # the broker epoch in the clean-shutdown file at the start; -1: there was no file
         self._lifecycle = lifecycle
         self._replicas = logs
+        self._acks = acks
         self._on_failure = failed
         self._patience_ms = patience_ms
         self._give_up_at = 0
@@ -76,14 +85,15 @@ class ControlledShutdown:
             self.finish(ctx)
 
     def maybe_finish(self, ctx: Context) -> None:
-        """Close the logs if the controller has given permission."""
-        if self._lifecycle.state == "stopping" and self._lifecycle.may_stop:
+        """Close the logs if the controller has given permission, and the fate of the last writes is known."""
+        if self._lifecycle.state == "stopping" and self._lifecycle.may_stop and not self._acks.in_doubt:
             self.finish(ctx)
 
     def finish(self, ctx: Context) -> None:
         """Close the logs, and flush everything in them."""
         if self.closed:
             return
+        self._acks.end_doubts()
         self._each(lambda log: log.close_clean(), ctx)
         self._closed = ctx.disk.flush_lazy()  # includes offline replicas: the marker covers all logs
         for replica in self._replicas.open.values():

@@ -72,6 +72,7 @@ class IsrMaintenance:
                 self._proposals.controllers.active = answer.leader
             ctx.set_timer(ProposalTimer(), PROPOSAL_PAUSE_MS)
             return
+        changed: list[tuple[Replica, PartitionLeaderRole]] = []
         for result in answer.results:
             change = sent.get(result.partition)
             replica = self._replicas.get(result.partition)
@@ -86,15 +87,18 @@ class IsrMaintenance:
                 # the new epoch.
                 continue
             # An error answer also contains the committed state, which may include an earlier copy of this proposal.
-            changed = result.partition_epoch > leading.partition_epoch
-            if changed:
+            newer = result.partition_epoch > leading.partition_epoch
+            if newer:
                 leading.commit(result.isr, result.partition_epoch, result.min_insync)
             elif leading.proposal is change:
                 leading.proposal = None
-            if change.inherited is not None and result.error is ErrorCode.NONE:
-                leading.inherited, changed = None, True
-            if changed:
-                self._changed(replica, leading, ctx)
+            reported = change.inherited is not None and result.error is ErrorCode.NONE
+            if reported:
+                leading.inherited = None
+            if newer or reported:
+                changed.append((replica, leading))
+        for replica, leading in changed:  # only now, since this may send a request, which must repeat nothing decided
+            self._changed(replica, leading, ctx)
         if any(result.error is ErrorCode.NOT_CONTROLLER for result in answer.results):
             ctx.set_timer(ProposalTimer(), PROPOSAL_PAUSE_MS)
         else:

@@ -117,12 +117,14 @@ class ProducePurgatory:
         if doubt.acks:
             self.in_doubt[partition] = doubt
 
-    def resolve(self, partition: Partition, log: Log, hw: int) -> None:
-        """A follower has an answer of its leader: answer the acknowledgements in doubt whose fate is known now."""
+    def resolve(self, partition: Partition, log: Log, hw: int, leader_start: int) -> None:
+        """A follower has an answer of its leader: answer the acknowledgements in doubt whose fate is known now. Below
+        the start of its log, the leader has compared nothing.
+        """
         doubt = self.in_doubt[partition]
         acks, doubt.acks = doubt.acks, []
         for ack in acks:
-            if ack.end > log.end or log.epochs.epoch_at(ack.end - 1) != ack.epoch:
+            if not leader_start < ack.end <= log.end or log.epochs.epoch_at(ack.end - 1) != ack.epoch:
                 self._leave(ack, doubt.refusal)
             elif ack.end <= hw:
                 self._succeed(ack, partition, log.start)
@@ -131,11 +133,15 @@ class ProducePurgatory:
         if not doubt.acks:
             del self.in_doubt[partition]
 
+    def end_doubts(self, due: Millis | None = None) -> None:
+        """Refuse all acknowledgements in doubt, or those that may not wait beyond `due`."""
+        for partition, doubt in list(self.in_doubt.items()):
+            if due is None or doubt.until <= due:
+                self.fail(partition, doubt.refusal.error, doubt.refusal.leader, doubt.refusal.leader_epoch)
+
     def expire(self, now: Millis) -> None:
         """Answer with REQUEST_TIMED_OUT where the deadline has passed. As in Kafka, the records stay in the log."""
-        for partition, doubt in list(self.in_doubt.items()):
-            if doubt.until <= now:
-                self.fail(partition, doubt.refusal.error, doubt.refusal.leader, doubt.refusal.leader_epoch)
+        self.end_doubts(now)
         for partition in list(self._acks):
             kept: deque[_DelayedProduce] = deque()
             for ack in self._acks[partition]:

@@ -78,13 +78,18 @@ class Writes:
     """
 
     def __init__(
-        self, served: ServedPartitions, appended: ReplicaCallback, advance: ReplicaCallback, failed: PartitionFailed
+        self,
+        served: ServedPartitions,
+        appended: ReplicaCallback,
+        advance: ReplicaCallback,
+        failed: PartitionFailed,
+        purgatory: ProducePurgatory,
     ) -> None:
         self._served_partitions = served
         self._on_append = appended
         self._advance_hw = advance
         self._on_failure = failed
-        self.purgatory = ProducePurgatory()
+        self.purgatory = purgatory
         self.guard = OvertakingGuard()
         self.markers = Markers(served, self.purgatory, appended, advance, failed)
         self.verifications = Verifications(served, self.markers, self.produce)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ..errors import ErrorCode
 from ..messages.admin import MAX_PER_REQUEST, ElectLeaders, PartitionOutcome
+from ..metadata.elr_election import best_first
 from ..metadata.image import MetadataImage
 from ..metadata.records import MetadataRecord, PartitionChanged
 from ..metadata.state import PartitionState
@@ -107,8 +108,7 @@ def _unclean(image: MetadataImage, state: PartitionState, request: ElectLeaders)
 
 def unclean_candidates(image: MetadataImage, state: PartitionState) -> list[int]:
     """Return the running replicas. Those that were in sync last come first, because they probably lack least."""
-    longest = sorted(state.claims, key=lambda claim: (claim.epoch, claim.end), reverse=True)
-    ranked = dict.fromkeys((*(claim.broker for claim in longest), *state.last_known_elr, *state.replicas))
+    ranked = dict.fromkeys((*best_first(state), *state.last_known_elr, *state.replicas))
     return [replica for replica in ranked if image.may_lead_partition(state, replica)]
 
 

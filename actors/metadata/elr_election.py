@@ -54,6 +54,12 @@ def choose_eligible(state: PartitionState, eligible: Callable[[int], bool], min_
     return best.broker if enough else -1
 
 
+def best_first(state: PartitionState) -> list[int]:
+    """Return the brokers with a claim, first those whose logs probably lack least."""
+    rank = partial(_log, begun=0, inherited=state.inherited)
+    return [claim.broker for claim in sorted(state.claims, key=rank, reverse=True)]
+
+
 def _needed(state: PartitionState, min_insync: int) -> int:
     """Return how many claims are necessary so that at least one of them is right."""
     if state.recovered:

@@ -395,8 +395,8 @@ class MetadataImage:
         )
 
     def state_hash(self) -> str:
-        """Return a hash of the whole state, which is equal on all nodes at the same offset. It costs as much as a
-        snapshot.
+        """Return a hash of the whole state, which is equal on all nodes of one release at the same offset. It costs as
+        much as a snapshot.
         """
         return blake2b(encode_snapshot(self._as_snapshot()), digest_size=16).hexdigest()
 

@@ -29,6 +29,7 @@ class FollowerRole:
         self.log = log
         self.epoch = epoch
         self.hw = min(hw, log.end)
+        self.leader_start = 0  # the start of the leader's log when `hw` last rose
         self._lower_recovery_point = (
             lower  # lowers the durable recovery point; returns None if it is already low enough
         )
@@ -113,6 +114,7 @@ class FollowerRole:
         if size:
             self.log.append_replica(records)
         if answer.hw > self.hw:
+            self.leader_start = max(self.leader_start, answer.log_start)
             self.hw = max(self.hw, min(answer.hw, log.end))
         return size
 

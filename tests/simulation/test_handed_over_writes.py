@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.actors.broker.broker import Stop
 from barnabas.actors.broker.produce_purgatory import DOUBT_MS
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Actor, Payload, address
 from barnabas.actors.messages.produce import Produce, ProduceBatch, Produced
 from barnabas.simulation.network import NEVER, HostileNetwork, NetworkRates, both_ways
 from barnabas.simulation.swarm import Shape
+from barnabas.storage.disk.interface import DiskFull
 from support.logs import batch
 from support.worlds.cluster_world import MS, Cluster
 
@@ -89,3 +91,35 @@ def test_an_old_leader_that_cannot_reach_the_new_one_does_not_keep_the_producer_
     cluster.until(lambda: bool(writer.answers), DOUBT_MS + 200)
     answer = writer.answer()
     assert (answer.error, f"b{answer.leader}") == (ErrorCode.NOT_LEADER_OR_FOLLOWER, cluster.leader())
+
+
+def test_a_write_below_the_start_of_the_new_leaders_log_is_refused_also_if_the_old_log_must_keep_it(monkeypatch):
+    def full(offset):
+        raise DiskFull("no room for the new start")
+
+    cluster = with_hung_leader()
+    first, others = cluster.leader(), [cluster.replica(name) for name in cluster.followers()]
+    network = cut_off(cluster, first)
+    writer = Writer(cluster)
+    cluster.until(lambda: cluster.leader() != first, 10_000)
+    cluster.produced(limit_ms=DOUBT_MS // 2)
+    cluster.until(lambda: all(replica.hw == 2 for replica in others))
+    for replica in others:
+        replica.log.advance_start(2)
+    monkeypatch.setattr(cluster.replica(first).log, "advance_start", full)
+    network.heal()
+    assert writer.answer().error is ErrorCode.NOT_LEADER_OR_FOLLOWER
+
+
+@pytest.mark.parametrize(("hang_ms", "error"), [(400, ErrorCode.NONE), (2_000, ErrorCode.NOT_LEADER_OR_FOLLOWER)])
+def test_a_leader_that_stops_answers_its_last_write_first(hang_ms, error):
+    cluster = Cluster(shape=Shape(combined=False)).begin()
+    cluster.produced()
+    for name in cluster.followers():
+        cluster.world.hosts[name].hung_until = cluster.world.now + hang_ms * MS
+    writer = Writer(cluster)
+    cluster.until(lambda: cluster.replica(writer.to).log.end == 2)
+    cluster.world.tell(writer.to, "broker", Stop())
+    cluster.until(lambda: cluster.broker(writer.to) is None, DOUBT_MS + 1_000)
+    cluster.run(100)
+    assert [answer.error for answer in writer.answers] == [error]

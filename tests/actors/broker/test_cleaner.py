@@ -11,6 +11,7 @@ import pytest
 
 from barnabas.actors.broker import writes
 from barnabas.actors.broker.cleaner import REST_MIN_MS, REST_SHARE, Cleaner, CleanerTimer, cleanable_to
+from barnabas.actors.broker.produce_purgatory import ProducePurgatory
 from barnabas.actors.broker.writes import Writes
 from barnabas.actors.clients.commands import AlterCluster, SendRecords
 from barnabas.actors.controller.controller import Controller
@@ -435,7 +436,7 @@ def test_the_smallest_lag_is_not_more_than_the_largest() -> None:
 @pytest.mark.parametrize("compression", [0, 1, 4])
 def test_a_record_without_a_key_is_refused_on_a_compacted_topic_and_nowhere_else(compression: int) -> None:
     serving = Serving(isr=(1, 2))
-    writes = Writes(serving, serving.on_appended, serving.on_repeated, serving.on_failure)
+    writes = Writes(serving, serving.on_appended, serving.on_repeated, serving.on_failure, ProducePurgatory())
     keyed, keyless = Record(b"k", b"v", (), WALL_MS), Record(None, b"v", (), WALL_MS)
 
     def send(*records: Record) -> tuple[ErrorCode, str]:

@@ -116,7 +116,7 @@ def test_the_epoch_at_its_offset_decides_an_acknowledgement_in_doubt(epoch: int)
     assert answers(ctx, acks) == [(1, refused, -1)]  # the old leader had held it back
     grow(log, "a", 3)
     grow(log, "bc", epoch)
-    acks.resolve(P0, log, 2)
+    acks.resolve(P0, log, 2, 0)
     same, other = [(2, ErrorCode.NONE, 1), (4, refused, -1)], [(end, refused, -1) for end in (2, 3, 4)]
     assert answers(ctx, acks) == (same if epoch == 3 else other)
     assert len(acks) == (epoch == 3)

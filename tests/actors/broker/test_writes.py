@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from barnabas.actors.broker import writes
+from barnabas.actors.broker.produce_purgatory import ProducePurgatory
 from barnabas.actors.broker.writes import AckTimer, Writes
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Millis, Payload
@@ -27,7 +28,7 @@ class Bench(Serving):
 
     def __init__(self, words: str = "", *, isr: tuple[int, ...] = (1, 2), min_insync: int = 1) -> None:
         super().__init__(words, isr=isr, min_insync=min_insync)
-        self.writes = Writes(self, self.on_appended, self.on_repeated, self.on_failure)
+        self.writes = Writes(self, self.on_appended, self.on_repeated, self.on_failure, ProducePurgatory())
         self.kafka = False  # whether a Kafka client sends
 
     def send(self, data: bytes | bytearray, acks: int = 1, partition: Partition = P0, timeout_ms: int = 1_000) -> None:
