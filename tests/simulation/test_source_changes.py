@@ -56,5 +56,5 @@ def test_only_statements_that_run_are_reached() -> None:
         from barnabas.actors.metadata import elr_election
         from barnabas.actors.metadata.state import Claim
 
-        elr_election._log(Claim(1, 0, 5), 0)
+        elr_election._log(Claim(1, 0, 5), 0, None)
         assert names == {"deleted-records-have-no-epoch"}
