@@ -250,7 +250,8 @@ def test_a_transaction_goes_on_in_a_topic_that_was_deleted_and_created(cluster, 
     producer.commit_transaction(TIMEOUT_S)
     begin(producer, "second", name)
     producer.commit_transaction(TIMEOUT_S)
-    assert sorted(read(cluster, name)) == ["first"] * 3 + ["second"] * 3
+    new_producer(cluster, name)  # a commit is answered before its markers are written
+    assert read(cluster, name) == ["first"] * 3 + ["second"] * 3
 
 
 def test_long_lists_are_collected_from_one_shard_at_a_time(monkeypatch):
