@@ -205,6 +205,8 @@ class ReplicaLogsChecker(Checker):
         if copy.blind and log.start > copy.mirror.end:
             history.anchor_at(log.start)
             self._committed_unseen(copy.partition, log.start, history)
+        elif log.start < copy.mirror.start:
+            history.anchor_at(log.start)  # the disk may have kept a start that the log had only within one input
         changed = copy.mirror.update(self._logical(copy, log, history))
         copy.added = changed.added
         if changed.cut is not None:

@@ -170,3 +170,16 @@ def test_a_log_start_that_moves_twice_inside_one_batch_keeps_its_anchor() -> Non
     for start in (6, 7):
         mirror.update(SimpleNamespace(start=start, end=log.end, batches_from=log.batches_from))
         assert (mirror.anchors[start], mirror.begin, mirror.anchors[10]) == (first.chain, 10, second.chain)
+
+
+def test_a_log_is_comparable_when_it_comes_back_with_a_start_that_no_check_has_seen() -> None:
+    """The start moved twice in one input, and a power failure undid the second move."""
+    stage = ScenarioStage()
+    stage.open()
+    stage.wait(1)
+    host, copy = stage.world.hosts[stage.leader], stage.copy(stage.leader)
+    log, lines = replicas_of(host)[stage.partition].log, list(copy.mirror.lines)
+    copy.mirror.update(SimpleNamespace(start=lines[4].base, end=log.end, batches_from=log.batches_from))
+    log.advance_start(lines[2].base)
+    stage.copies.handled(stage.world, host)
+    assert copy.mirror.lines == lines[2:]
