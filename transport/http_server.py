@@ -335,10 +335,13 @@ class HttpConnection(asyncio.BufferedProtocol):
 
 def _is_from_foreign_page(method: bytes, headers: dict[bytes, bytes]) -> bool:
     """Browsers name the page that sends a request. A name that equals `Host` proves nothing, because the page's owner
-    can point that name at this machine. A person may follow a link to the port.
+    can point that name at this machine. That fails with https and with `localhost`, and only there do browsers send
+    `Sec-Fetch-Site`, so it speaks for a page behind a proxy. A person may follow a link to the port.
     """
+    if (site := headers.get(b"sec-fetch-site")) == b"same-origin":
+        return False
     if (origin := headers.get(b"origin")) is not None:
         host = headers.get(b"host", b"").lower()
         return origin.lower().partition(b"://")[2] != host or not _FIXED_HOST.fullmatch(host)
     followed_link = method == b"GET" and headers.get(b"sec-fetch-dest") == b"document"
-    return headers.get(b"sec-fetch-site") in (b"cross-site", b"same-site") and not followed_link
+    return site in (b"cross-site", b"same-site") and not followed_link

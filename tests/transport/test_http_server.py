@@ -310,10 +310,11 @@ def test_a_foreign_page_is_refused_and_a_program_is_served_under_any_name(play):
             (403, "GET", "localhost:1", "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: script\r\n"),
             (200, "GET", "localhost:1", "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document\r\n"),
             (200, "POST", "127.0.0.1:1", "Origin: http://127.0.0.1:1\r\n"),
+            (200, "POST", "node:1", "Origin: https://ui.example\r\nSec-Fetch-Site: same-origin\r\n"),
             (200, "POST", "shop.example", ""),
         ):
             asked = f"{method} /{status} HTTP/1.1\r\nHost: {host}\r\n{more}\r\n".encode()
             assert (await (await scene.client()).ask(asked))[0] == status, asked
-        assert scene.handled == ["/200"] * 3
+        assert scene.handled == ["/200"] * 4
 
     play(script)
