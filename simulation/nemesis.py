@@ -118,9 +118,9 @@ class Nemesis(NullObserver):
             self.note("restart", f"{name}: no client writes")
             self.kill(name, down_us)
 
-    def heal(self) -> None:
+    def heal(self, *, start_clients: bool = True) -> None:
         """Repair everything: all processes run, the network works, disks have room, and clocks have their
-        normal speed.
+        normal speed. Without `start_clients`, the clients that their workloads have stopped stay stopped.
         """
         self.healed = True
         self.note("heal", "everything")
@@ -141,7 +141,7 @@ class Nemesis(NullObserver):
             host.cpu_us = 0
             self.world.hurry(host)
             self._new_disk(host)
-            if host.node is None:
+            if host.node is None and (start_clients or name in self.servers):
                 self._down.discard(name)
                 self._start(name)
 

@@ -301,7 +301,7 @@ class Simulation:
         goal = self.workload.acknowledged + LEAST_WORK
         if not works or not self._until(lambda: self.workload.acknowledged >= goal):
             return [f"L11: no writes while {fault.sentence()} ({self.moment()}): {well.state()}"]
-        self.nemesis.heal()
+        self.nemesis.heal(start_clients=False)
         return self._works(well)
 
     def _recovers_without_writes(self, well: Convergence) -> list[str]:

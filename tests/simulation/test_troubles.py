@@ -19,6 +19,7 @@ from barnabas.simulation.swarm import Shape
 from support.worlds.cluster_world import MS, NODES, Cluster, lost
 
 SEPARATE = Shape(combined=False)
+LIGHT = Shape(combined=False, partitions=3, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=150)
 
 
 def write(cluster: Cluster, seconds: int) -> None:
@@ -187,9 +188,16 @@ def test_leaders_do_not_go_round_while_no_broker_reaches_another():
 def test_the_simulator_notices_a_broker_that_does_not_give_way(hung_disk, monkeypatch):
     fault = lasting_faults.LastingFault("b1", hung_disk)
     monkeypatch.setattr(lasting_faults.LastingFault, "draw", lambda brokers, random: fault)
-    shape = Shape(combined=False, partitions=3, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=150)
-    options = Options(shape=shape, workloads=(), weights={}, converge_s=20)
+    options = Options(shape=LIGHT, workloads=(), weights={}, converge_s=20)
     report = simulate(1, 2, options)
     assert report.violations == [] and report.premises["L11"] == 1
     monkeypatch.setattr(Troubles, "review", lambda self, ctx: [])
     assert simulate(1, 2, options).violations[0].startswith("L11")
+
+
+def test_the_end_of_a_lasting_fault_starts_no_member_that_its_group_has_no_room_for(monkeypatch):
+    fault = lasting_faults.LastingFault("b1", hung_disk=True)
+    monkeypatch.setattr(lasting_faults.LastingFault, "draw", lambda brokers, random: fault)
+    figures = {"groups": {"members": 2, "classic": 0, "max_members": 1}}
+    report = simulate(1, 2, Options(shape=LIGHT, workloads=("groups",), figures=figures, weights={}, converge_s=10))
+    assert report.violations == [] and report.premises["L11"] == 1
