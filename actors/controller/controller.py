@@ -235,7 +235,9 @@ class Controller(Actor):
             self.voter_changes.on_request(sender, message, ctx)
             return
         level, subject = ctx.levels.of(node_of(sender)), subject_of(message)
-        write = WriteRequest(lambda ctx: self._decide(message, level, ctx), sender, message, subject=subject)
+        # A broker repeats this request until it has any block, and each copy would need a commit of its own.
+        key = ("producer ids", sender, message.broker_epoch) if isinstance(message, ReserveProducerIds) else None
+        write = WriteRequest(lambda ctx: self._decide(message, level, ctx), sender, message, key, subject)
         self.write_queue.submit(write, ctx)
 
     def _newest(self, message: AlterPartition) -> bool:
