@@ -5,21 +5,30 @@ L11   If the other replicas could serve every partition, they do: while the disk
 
 Among random faults nobody can say whether the others could serve. So some runs get one such fault after the cluster has
 recovered from all the others, and it is repaired only after writes have been acknowledged in spite of it.
+
+As in Kafka, a follower that has every record stays in the ISR, also if it does not fetch. So a broker that is cut off
+leaves the ISR of an idle partition only as a leader that must give way.
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from random import Random
 from typing import NamedTuple
 
+from ..actors.messages.envelope import Partition
 from ..actors.stalls import MEMORY_MS
 from .invariants.metadata import MetadataChecker
 from .nemesis import Nemesis
 from .network import NEVER, both_ways
+from .state_views import replicas_of
+from .world import World
 
 SHARE = 0.2  # of the runs
-L11_S = MEMORY_MS / 1000 + 10
+FORGOTTEN_S = MEMORY_MS / 1000
 """Seconds. A broker that was slow or paused under the earlier faults is no successor until that is forgotten."""
+L11_S = 10.0
+"""Seconds, after `FORGOTTEN_S`."""
 
 MOVING = frozenset(("changes", "levels", "voters"))
 """Workloads that change replicas, configs or nodes, and with them what the others could serve."""
@@ -47,11 +56,25 @@ class LastingFault(NamedTuple):
         else:
             nemesis.network.cut(both_ways([self.broker], [name for name in brokers if name != self.broker]), NEVER)
 
-    def is_overcome(self, metadata: MetadataChecker) -> bool:
+    def unaffected(self, metadata: MetadataChecker, world: World) -> set[Partition]:
+        """Return the partitions without a write since the cut, unless the broker leads them and must give way."""
+        if self.hung_disk:
+            return set()
+        found = set()
+        for partition, state in metadata.partitions.items():
+            replicas = [replicas_of(world.hosts[f"b{member}"]).get(partition) for member in state.isr]
+            ends = {None if replica is None else replica.log.end for replica in replicas}
+            must_give_way = f"b{state.leader}" == self.broker and metadata.min_insync.get(partition, 1) > 1
+            if len(ends) == 1 and None not in ends and not must_give_way:
+                found.add(partition)
+        return found
+
+    def is_overcome(self, metadata: MetadataChecker, unaffected: Collection[Partition] = ()) -> bool:
         """Whether each partition has enough replicas in sync that can work together."""
         number = int(self.broker[1:])
         for partition, state in metadata.partitions.items():
             alone = not self.hung_disk and len(state.isr) == 1
-            if len(state.isr) < metadata.min_insync.get(partition, 1) or (number in state.isr and not alone):
+            in_the_way = number in state.isr and not alone and partition not in unaffected
+            if len(state.isr) < metadata.min_insync.get(partition, 1) or in_the_way:
                 return False
         return True

@@ -41,7 +41,7 @@ from .invariants.metadata import MetadataChecker
 from .invariants.quorum import QuorumChecker
 from .invariants.replica_logs import ReplicaLogsChecker
 from .kafka_clients.selection import Selection
-from .lasting_faults import L11_S, MOVING, LastingFault
+from .lasting_faults import FORGOTTEN_S, L11_S, MOVING, LastingFault
 from .machines import Machines
 from .nemesis import Nemesis
 from .network import HostileNetwork
@@ -297,7 +297,10 @@ class Simulation:
             return []
         self.oracle.premises["L11"] += 1
         fault.strike(self.nemesis, brokers)
-        works = self._until(lambda: fault.is_overcome(self.metadata), L11_S, seldom=True)
+        works = self._until(lambda: fault.is_overcome(self.metadata), FORGOTTEN_S, seldom=True)
+        if not works:
+            unaffected = fault.unaffected(self.metadata, self.world)
+            works = self._until(lambda: fault.is_overcome(self.metadata, unaffected), L11_S, seldom=True)
         goal = self.workload.acknowledged + LEAST_WORK
         if not works or not self._until(lambda: self.workload.acknowledged >= goal):
             return [f"L11: no writes while {fault.sentence()} ({self.moment()}): {well.state()}"]

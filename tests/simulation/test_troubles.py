@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from barnabas.actors.controller.troubles import RETURN_MS, Troubles
@@ -201,3 +203,27 @@ def test_the_end_of_a_lasting_fault_starts_no_member_that_its_group_has_no_room_
     figures = {"groups": {"members": 2, "classic": 0, "max_members": 1}}
     report = simulate(1, 2, Options(shape=LIGHT, workloads=("groups",), figures=figures, weights={}, converge_s=10))
     assert report.violations == [] and report.premises["L11"] == 1
+
+
+@pytest.mark.parametrize(("min_insync", "leads"), [(1, True), (1, False), (2, True), (2, False)])
+@pytest.mark.parametrize("written", [False, True])
+def test_the_simulator_lets_a_cut_off_broker_stay_in_sync_only_where_nothing_is_written(min_insync, leads, written):
+    cluster = Cluster(shape=SEPARATE, min_insync=min_insync).begin()
+    cluster.produced()
+    cluster.run(500)
+    fault = lasting_faults.LastingFault(cluster.leader() if leads else cluster.followers()[0], hung_disk=False)
+
+    def accepted() -> bool:
+        image = cluster.broker(fault.broker).image
+        metadata = SimpleNamespace(partitions=image.partitions, min_insync=dict.fromkeys(image.partitions, min_insync))
+        return fault.is_overcome(metadata, fault.unaffected(metadata, cluster.world))
+
+    cut(cluster, [fault.broker])
+    if written:
+        cluster.produce()
+    cluster.run(1_000)  # the cluster has not reacted yet
+    must_react = written or (leads and min_insync > 1)
+    assert accepted() != must_react
+    cluster.run(8_000)
+    assert accepted() and cluster.whole() != must_react
+    cluster.produced(limit_ms=8_000)
