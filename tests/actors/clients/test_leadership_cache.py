@@ -1,4 +1,4 @@
-"""What a client knows about leaders, after reports in every order."""
+"""The leaders that a client knows, after reports in every order."""
 
 from __future__ import annotations
 
