@@ -11,6 +11,7 @@ coordinator (`verifications`).
 
 from __future__ import annotations
 
+import msgspec
 from msgspec.structs import replace
 
 from ...storage.disk.interface import Buffer, Disk, DiskFull
@@ -24,14 +25,14 @@ from ..messages.produce import Produce, ProduceBatch, Produced, ProducedBatch
 from ..messages.transactions import AbortInPartitions, WriteMarkers
 from ..metadata.internal_topics import INTERNAL_TOPICS
 from ..replication.partition_errors import PARTITION_ERRORS, PartitionFailed
-from ..replication.replica import PartitionLeaderRole, Replica
+from ..replication.replica import Replica
 from ..topic_traffic import TopicTraffic
 from .batch_validation import InvalidRecords, validate_batch
 from .produce_purgatory import ProducePurgatory
 from .refused_batches import REMEMBERED_MS, OvertakingGuard
 from .served_partitions import ServedPartitions
 from .transactions.markers import Markers, ReplicaCallback
-from .transactions.verifications import Verifications
+from .transactions.verifications import Verdict, Verifications, refusal_of
 
 RESERVE_BYTES = 64 << 20
 """The space that is kept free for metadata and offsets. If less is free, records of users are refused."""
@@ -72,6 +73,25 @@ _REFUSALS = {
 }
 
 
+def _invalid(partition: Partition, error: InvalidBatch | InvalidRecords, log_start: int) -> ProducedBatch:
+    if isinstance(error, InvalidRecords):
+        return ProducedBatch(
+            partition, error.error, -1, log_start, reason=str(error), record_errors=tuple(error.records)
+        )
+    start = log_start if error.code in ("control", "malformed", "bad_count") else -1  # as Kafka answers
+    return ProducedBatch(partition, _REFUSALS.get(error.code, ErrorCode.INVALID_RECORD), -1, start, reason=str(error))
+
+
+class _Written(msgspec.Struct, gc=False):
+    """A batch in its leader's log. For a duplicate, `base` and `time` are those of the first copy."""
+
+    replica: Replica
+    header: BatchHeader
+    base: int
+    time: int
+    duplicate: bool = False
+
+
 class Writes:
     """Handles the requests of all producers of one broker. `advance` is called for replicas whose acknowledgements may
     be complete.
@@ -96,21 +116,27 @@ class Writes:
         self.traffic: TopicTraffic | None = None  # None: the node serves no metrics
         self._expiring = False  # whether the timer for timeouts in the purgatory is running
 
-    def produce(self, sender: Address, request: Produce, ctx: Context) -> None:
-        """Append every batch, and answer those that need not wait."""
+    def produce(self, sender: Address, request: Produce, ctx: Context, verdict: Verdict | None = None) -> None:
+        """Append every batch, and answer those that need not wait. A request with a `verdict` has waited for it."""
         done: list[ProducedBatch] = []
         touched: dict[Partition, Replica] = {}
         repeated: list[Replica] = []
         full = room_for_records(ctx.disk) <= 0
         for batch in request.batches:
             try:
-                answer = self._append(sender, request, batch, full, touched, repeated, ctx)
+                answer = self._write(sender, request, batch, full, verdict, ctx)
             except PARTITION_ERRORS as error:
                 self._on_failure(batch.partition, error, ctx)
                 answer = ProducedBatch(batch.partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error))
+            if isinstance(answer, _Written):
+                written, answer = answer, self._acknowledge(sender, request, answer, ctx)
+                if not written.duplicate:
+                    touched[batch.partition] = written.replica
+                elif answer is None:
+                    repeated.append(written.replica)
             if self.traffic is not None:
                 counts = self.traffic.of(batch.partition.topic)
-                counts.produce_requests += not self.verifications.resuming
+                counts.produce_requests += verdict is None
                 counts.failed_produce_requests += answer is not None and answer.error is not ErrorCode.NONE
             if answer is not None:
                 done.append(answer)
@@ -141,17 +167,51 @@ class Writes:
         self.purgatory.expire(ctx.now)
         self._start_expiry(ctx)
 
-    def _append(
-        self,
-        sender: Address,
-        request: Produce,
-        batch: ProduceBatch,
-        full: bool,
-        touched: dict[Partition, Replica],
-        repeated: list[Replica],
-        ctx: Context,
-    ) -> ProducedBatch | None:
-        """Append one batch. Return its result, or None if it waits for its verification or for the high watermark."""
+    def _write(
+        self, sender: Address, request: Produce, batch: ProduceBatch, full: bool, verdict: Verdict | None, ctx: Context
+    ) -> _Written | ProducedBatch | None:
+        """Check a batch, and append it unless it is a duplicate. Return its place in the log, its refusal, or None if
+        it waits for its verification.
+        """
+        replica = self._replica_for(request, batch, full, ctx)
+        if not isinstance(replica, Replica):
+            return replica
+        partition, data, log = batch.partition, _writable(batch.batch.data), replica.log
+        settings = log.settings
+        try:
+            header = check_incoming(data, min(replica.max_message_bytes, settings.max_batch_bytes))
+            if len(data) > settings.segment_bytes and self._served_partitions.like_kafka:
+                reason = f"the batch has {len(data)} bytes, more than segment.bytes ({settings.segment_bytes})"
+                return ProducedBatch(partition, ErrorCode.RECORD_LIST_TOO_LARGE, reason=reason)
+            if header.is_transactional or header.producer_id in TRANSACTIONAL_IDS:
+                if verdict is not None and verdict.producer_epoch != header.producer_epoch:
+                    verdict = None
+                if refusal := refusal_of(request, header, replica, verdict):
+                    return refusal
+                if verdict is None and self.verifications.are_needed(header, replica):
+                    kept = replace(request, batches=[replace(batch, batch=Payload(data))])
+                    return self.verifications.hold(sender, kept, header, replica, ctx)
+            first = self._known(replica, header, request, ctx) if header.producer_id >= 0 else None
+            if isinstance(first, ProducedBatch):
+                # Kafka clients use the log start to find out whether retention has deleted their earlier batches.
+                return replace(first, log_start=log.start) if request.kafka_client else first
+            if first is not None:  # a duplicate was valid when it was written, even if its timestamps are too old now
+                return _Written(replica, header, first.base_offset, first.timestamp, duplicate=True)
+            validate_batch(
+                data,
+                header,
+                replica.record_rules,
+                ctx.wall,
+                compacted=settings.compacted,
+                kafka_client=request.kafka_client,
+                untrusted=request.untrusted,
+            )
+        except (InvalidBatch, InvalidRecords) as error:
+            return _invalid(partition, error, log.start)
+        return self._append(request, replica, data, header, ctx)
+
+    def _replica_for(self, request: Produce, batch: ProduceBatch, full: bool, ctx: Context) -> Replica | ProducedBatch:
+        """Return the leader that takes a batch, or a refusal that does not depend on the batch's bytes."""
         partition = batch.partition
         replica = self._served_partitions.find(partition, batch.leader_epoch, ctx)
         if not isinstance(replica, Replica):
@@ -172,57 +232,32 @@ class Writes:
             )
         if full:
             return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=FULL, refused=True)
-        data = _writable(batch.batch.data)
-        log, rules, wall = replica.log, replica.record_rules, ctx.wall
-        settings = log.settings
-        try:
-            header = check_incoming(data, min(replica.max_message_bytes, settings.max_batch_bytes))
-            if len(data) > settings.segment_bytes and self._served_partitions.like_kafka:
-                reason = f"the batch has {len(data)} bytes, more than segment.bytes ({settings.segment_bytes})"
-                return ProducedBatch(partition, ErrorCode.RECORD_LIST_TOO_LARGE, reason=reason)
-            if header.is_transactional or header.producer_id in TRANSACTIONAL_IDS:
-                kept = replace(batch, batch=Payload(data))
-                admitted = self.verifications.admit(sender, request, kept, header, replica, ctx)
-                if admitted is not True:
-                    return admitted or None
-            first = self._known(leading, header, request, ctx)
-            if first is None:  # a duplicate was valid when it was written, even if its timestamps are too old by now
-                validate_batch(
-                    data,
-                    header,
-                    rules,
-                    wall,
-                    compacted=settings.compacted,
-                    kafka_client=request.kafka_client,
-                    untrusted=request.untrusted,
-                )
-        except InvalidBatch as error:
-            code = _REFUSALS.get(error.code, ErrorCode.INVALID_RECORD)
-            start = log.start if error.code in ("control", "malformed", "bad_count") else -1  # as Kafka answers
-            return ProducedBatch(partition, code, -1, start, reason=str(error))
-        except InvalidRecords as invalid:
-            return ProducedBatch(
-                partition, invalid.error, -1, log.start, reason=str(invalid), record_errors=tuple(invalid.records)
-            )
-        if isinstance(first, ProducedBatch):
-            # Kafka clients use the log start to find out whether retention has deleted their earlier batches.
-            return replace(first, log_start=log.start) if request.kafka_client else first
-        if first is not None:
-            base, time = first.base_offset, first.timestamp
-        elif request.acks == -1 and len(self.purgatory) >= MAX_PARKED_ACKS:
+        return replica
+
+    def _append(
+        self, request: Produce, replica: Replica, data: bytearray | memoryview, header: BatchHeader, ctx: Context
+    ) -> _Written | ProducedBatch:
+        """Append a valid, new batch, if there is room for it and for its acknowledgement."""
+        partition, wall = replica.partition, ctx.wall
+        if request.acks == -1 and len(self.purgatory) >= MAX_PARKED_ACKS:
             reason = f"{MAX_PARKED_ACKS} batches already wait for their acknowledgement: try again"
             return ProducedBatch(partition, ErrorCode.THROTTLING_QUOTA_EXCEEDED, reason=reason)
-        else:
-            try:
-                base, time = log.append(data, replica.leader_epoch, wall).base_offset, wall
-            except DiskFull as error:
-                return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error), refused=True)
-            touched[partition] = replica
-            if self.traffic is not None:
-                counts = self.traffic.of(partition.topic)
-                counts.bytes_in += header.size
-                counts.records_in += header.count
-        if not (rules.append_time or (first is not None and self._served_partitions.like_kafka)):
+        try:
+            base = replica.log.append(data, replica.leader_epoch, wall).base_offset
+        except DiskFull as error:
+            return ProducedBatch(partition, ErrorCode.KAFKA_STORAGE_ERROR, reason=str(error), refused=True)
+        if self.traffic is not None:
+            counts = self.traffic.of(partition.topic)
+            counts.bytes_in += header.size
+            counts.records_in += header.count
+        return _Written(replica, header, base, wall)
+
+    def _acknowledge(self, sender: Address, request: Produce, written: _Written, ctx: Context) -> ProducedBatch | None:
+        """Return the acknowledgement of a batch, or None if it waits for the high watermark."""
+        replica, base, time = written.replica, written.base, written.time
+        partition, leading = replica.partition, replica.leading
+        assert leading is not None
+        if not (replica.record_rules.append_time or (written.duplicate and self._served_partitions.like_kafka)):
             time = -1  # Kafka names a time for every repeated batch
         if request.acks == -1:
             alone = request.kafka_client and leading.commits_at_flush  # Kafka would answer at once, with any timeout
@@ -232,20 +267,17 @@ class Writes:
             # below the next high watermark that it asks for.
             deadline = Millis(ctx.now + max(request.timeout_ms, FLUSH_TIMEOUT_MS))
         else:
-            return ProducedBatch(partition, ErrorCode.NONE, base, log.start, append_time=time)
-        end, idempotent = base + header.count, header.producer_id >= 0
+            return ProducedBatch(partition, ErrorCode.NONE, base, replica.log.start, append_time=time)
+        end, idempotent = base + written.header.count, written.header.producer_id >= 0
         self.purgatory.watch(partition, end, replica.leader_epoch, sender, request.id, base, deadline, time, idempotent)
-        if first is not None:
-            repeated.append(replica)
         return None
 
     def _known(
-        self, leading: PartitionLeaderRole, header: BatchHeader, request: Produce, ctx: Context
+        self, replica: Replica, header: BatchHeader, request: Produce, ctx: Context
     ) -> SequenceVerdict | ProducedBatch | None:
         """Check the sequence of a batch. Return None for a new batch, the first copy for a duplicate, or an error."""
-        if header.producer_id < 0:
-            return None
-        log, partition = leading.log, leading.partition
+        log, partition, leading = replica.log, replica.partition, replica.leading
+        assert leading is not None
         producers = log.producers
         verdict = producers.check(header, log.start, anywhere=request.kafka_client)
         if verdict.check is _NEW and header.producer_id in producers.states:

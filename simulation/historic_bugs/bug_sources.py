@@ -550,9 +550,9 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     ),
     "unverified-batches": (
         Change(
-            "actors.broker.transactions.verifications",
-            "        ending = self._ending\n",
-            "        if not request.adds_partitions:\n            return True\n        ending = self._ending\n",
+            "actors.broker.writes",
+            "if verdict is None and self.verifications",
+            "if verdict is None and request.adds_partitions and self.verifications",
         ),
     ),
     "marker-overtakes-verification": (

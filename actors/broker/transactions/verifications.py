@@ -8,8 +8,7 @@ behind it. The answer has the number of the transaction. It is void if the marke
 from __future__ import annotations
 
 from collections.abc import Callable
-
-from msgspec.structs import replace
+from typing import NamedTuple
 
 from ....storage.records.batch import BatchHeader
 from ....storage.records.markers import TRANSACTIONAL_IDS
@@ -17,7 +16,7 @@ from ...coordinator.transaction_lookup import coordinator_of
 from ...errors import ErrorCode
 from ...kernel import Address, Context, Millis, Timer
 from ...messages.envelope import Partition
-from ...messages.produce import Produce, ProduceBatch, ProducedBatch
+from ...messages.produce import Produce, ProducedBatch
 from ...messages.transactions import TransactionAnswer, VerifyTransaction
 from ...replication.replica import Replica
 from ..served_partitions import ServedPartitions
@@ -38,7 +37,15 @@ _FINAL = {
 }
 """The errors of the coordinator after which the leader does not ask again, and what the producer gets."""
 
-Resume = Callable[[Address, Produce, Context], None]
+
+class Verdict(NamedTuple):
+    """The outcome of a verification. It holds only for the batches of this epoch."""
+
+    producer_epoch: int
+    refusal: ProducedBatch | None
+
+
+Resume = Callable[[Address, Produce, Context, Verdict], None]
 """Handles a request with one batch that has waited."""
 
 
@@ -49,7 +56,7 @@ class VerificationTimer(Timer, frozen=True):
 
 
 class _Verification:
-    """A question to the coordinator, the batches that wait for it, and at last their refusal if there is one."""
+    """A question to the coordinator, and the batches that wait for it."""
 
     def __init__(self, question: VerifyTransaction, partition: Partition, leader_epoch: int, deadline: Millis) -> None:
         self.question = question
@@ -57,7 +64,6 @@ class _Verification:
         self.leader_epoch = leader_epoch
         self.deadline = deadline
         self.waiting: list[tuple[Address, Produce]] = []
-        self.refusal: ProducedBatch | None = None
 
 
 class Verifications:
@@ -69,38 +75,23 @@ class Verifications:
         self._resume = resume
         self._by_id: dict[int, _Verification] = {}
         self._by_producer: dict[tuple[Partition, int], _Verification] = {}
-        self._ending: _Verification | None = None  # the one whose batches are being resumed
         self._bytes = 0
 
-    @property
-    def resuming(self) -> bool:
-        """Whether the batch at hand has waited here."""
-        return self._ending is not None
+    def are_needed(self, header: BatchHeader, replica: Replica) -> bool:
+        """Return whether a transactional batch must wait for the coordinator, or behind a batch that does."""
+        if (replica.partition, header.producer_id) in self._by_producer:
+            return True
+        state, epoch = replica.log.producers.states.get(header.producer_id), header.producer_epoch
+        # The check of its sequence refuses an old epoch.
+        return state is None or epoch > state.epoch or (epoch == state.epoch and state.first_offset < 0)
 
-    def admit(
-        self,
-        sender: Address,
-        request: Produce,
-        batch: ProduceBatch,
-        header: BatchHeader,
-        replica: Replica,
-        ctx: Context,
-    ) -> ProducedBatch | bool:
-        """Decide about a batch that has the transactional flag or such a producer id. Return its refusal, True if it
-        may be appended, or False if it waits now.
-        """
-        partition, producer_id, epoch = batch.partition, header.producer_id, header.producer_epoch
-        if misuse := _misuse(request, partition, header):
-            return misuse
-        ending = self._ending
-        if ending is not None and ending.question.producer_epoch == epoch:
-            return ending.refusal or _gap(request, partition, header, replica) or True
+    def hold(
+        self, sender: Address, request: Produce, header: BatchHeader, replica: Replica, ctx: Context
+    ) -> ProducedBatch | None:
+        """Let a request with one batch wait for its verdict. Return a refusal if too many wait."""
+        partition, producer_id, epoch = replica.partition, header.producer_id, header.producer_epoch
         verification = self._by_producer.get((partition, producer_id))
-        if verification is None:
-            state = replica.log.producers.states.get(producer_id)
-            if state is not None and (epoch < state.epoch or (epoch == state.epoch and state.first_offset >= 0)):
-                return True  # the check of its sequence refuses an old epoch
-        size = len(batch.batch) + _OVERHEAD_BYTES
+        size = len(request.batches[0].batch) + _OVERHEAD_BYTES
         if self._bytes and self._bytes + size > MAX_WAITING_BYTES:
             return _not_now(partition, "too many batches wait for their transaction coordinators")
         if verification is None:
@@ -116,8 +107,8 @@ class Verifications:
             self._by_id[question.id] = self._by_producer[partition, producer_id] = verification
             self._ask(verification, ctx)
         self._bytes += size
-        verification.waiting.append((sender, replace(request, batches=[batch])))
-        return False
+        verification.waiting.append((sender, request))
+        return None
 
     def answered(self, answer: TransactionAnswer, ctx: Context) -> None:
         """Handle a coordinator's answer. After an error that may pass, the timer asks again."""
@@ -166,15 +157,17 @@ class Verifications:
         question = verification.question
         del self._by_id[question.id], self._by_producer[verification.partition, question.producer_id]
         ctx.cancel_timer(VerificationTimer(question.id))
-        verification.refusal, self._ending = refusal, verification
+        verdict = Verdict(question.producer_epoch, refusal)
         for sender, request in verification.waiting:
             self._bytes -= len(request.batches[0].batch) + _OVERHEAD_BYTES
-            self._resume(sender, request, ctx)
-        self._ending = None
+            self._resume(sender, request, ctx, verdict)
 
 
-def _misuse(request: Produce, partition: Partition, header: BatchHeader) -> ProducedBatch | None:
-    """Return the refusal of a batch whose flag, producer id and request do not agree."""
+def refusal_of(
+    request: Produce, header: BatchHeader, replica: Replica, verdict: Verdict | None
+) -> ProducedBatch | None:
+    """Return the refusal of a batch that has the transactional flag or such a producer id, if it is known by now."""
+    partition = replica.partition
     if not header.is_transactional:
         reason = f"producer {header.producer_id} has a transactional id, so it may write only in transactions"
         return ProducedBatch(partition, ErrorCode.INVALID_TXN_STATE, reason=reason)
@@ -184,15 +177,14 @@ def _misuse(request: Produce, partition: Partition, header: BatchHeader) -> Prod
     if header.producer_id not in TRANSACTIONAL_IDS:
         reason = f"producer id {header.producer_id} is not from a transaction coordinator"
         return ProducedBatch(partition, ErrorCode.INVALID_PRODUCER_ID_MAPPING, reason=reason)
-    return None
-
-
-def _gap(request: Produce, partition: Partition, header: BatchHeader, replica: Replica) -> ProducedBatch | None:
-    """Under V2 each transaction begins at sequence 0, also where an unknown producer may begin anywhere."""
-    if request.adds_partitions and header.base_sequence and header.producer_id not in replica.log.producers.states:
+    if verdict is None:
+        return None
+    # Under V2 each transaction begins at sequence 0, also where an unknown producer may begin anywhere.
+    gap = request.adds_partitions and header.base_sequence and header.producer_id not in replica.log.producers.states
+    if gap and verdict.refusal is None:
         reason = f"producer {header.producer_id} began a transaction at sequence {header.base_sequence}"
         return ProducedBatch(partition, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, reason=reason)
-    return None
+    return verdict.refusal
 
 
 def _not_now(partition: Partition, reason: str) -> ProducedBatch:
