@@ -22,7 +22,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ..actors.events.admin import UncleanElection
 from ..actors.events.broker import BadRecords, LogDamaged, LogQuarantined, LogTailRemoved
@@ -32,10 +31,8 @@ from .history import Op
 from .moves.storage_corruption import BitRot, LostWrite, LyingDisk, OlderDisk, WipedDisk
 from .oracle import Checker
 from .state_views import images_of
+from .workload import Run
 from .world import Host, World
-
-if TYPE_CHECKING:
-    from .run import Simulation
 
 LOOK_S = 15.0
 """Seconds of each phase after the last fault. The clients continue for this time. Then everything that can be read is
@@ -74,7 +71,7 @@ class BeyondChecker(Checker):
             self.reports.append(f"{host.name}: {event.sentence()}")
 
 
-def settle(run: Simulation, checker: BeyondChecker) -> list[str]:
+def settle(run: Run, checker: BeyondChecker) -> list[str]:
     """End all faults, let the clients continue, read all records that can be read, and check the guarantees. Return the
     violations.
     """
@@ -106,7 +103,7 @@ def settle(run: Simulation, checker: BeyondChecker) -> list[str]:
     return wrong
 
 
-def _somebody_leads(run: Simulation) -> bool:
+def _somebody_leads(run: Run) -> bool:
     """Request unclean elections for the partitions without a leader. Return whether there were any."""
     images = [image for host in run.world.hosts.values() for _, image in images_of(host)]
     newest = max(images, key=lambda image: image.end, default=None)
@@ -137,8 +134,8 @@ def missing(history: Sequence[Op]) -> list[str]:
     )  # fmt: skip
 
 
-def _can_be_seen(run: Simulation) -> bool:
+def _can_be_seen(run: Run) -> bool:
     """Return whether disks are damaged, and all damage is of a kind that a node can detect."""
-    actions = [step.action for step in run.steps]
+    actions = run.actions()
     unseen = any(isinstance(action, LyingDisk | OlderDisk) for action in actions)
     return not unseen and any(isinstance(action, BitRot | LostWrite | WipedDisk) for action in actions)

@@ -20,15 +20,11 @@ things are checked: consumers never read records that no producer sent, and the 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ..actors.metadata.internal_topics import INTERNAL_TOPICS
 from .fault_budget import METADATA, Budget
+from .state_views import PartitionStateView
+from .workload import Run
 from .workloads.voters import VotersWorkload
-
-if TYPE_CHECKING:
-    from .run import Simulation
-    from .state_views import PartitionStateView
 
 LEAST_WORK = 50
 """A run with fewer acknowledged writes proves nothing."""
@@ -37,7 +33,7 @@ LEAST_WORK = 50
 class ClusterBudget(Budget):
     """The budget of a simulated cluster."""
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: Run) -> None:
         self._run = run
         # the last broker that lost power, and its broker epoch at that time
         self._unproven: tuple[str, int] | None = None
@@ -69,7 +65,7 @@ class ClusterBudget(Budget):
             if broker is None or broker.epoch == epoch:
                 return host == unproven
         states = run.metadata.partitions.values()
-        if run.options.intense:
+        if run.intense:
             return all(_spares(state, int(host[1:])) for state in states)
         return all(set(state.isr) == set(state.replicas) for state in states)
 

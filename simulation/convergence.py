@@ -22,15 +22,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from random import Random
-from typing import TYPE_CHECKING
 
 from ..actors.messages.envelope import Partition
 from .invariants.replica_logs import ReplicaLog
 from .state_views import images_of, raft_of, replicas_of, shards_of, transaction_shards
+from .workload import Run
 from .world import Micros
-
-if TYPE_CHECKING:
-    from .run import Simulation
 
 L1_S = 5.0
 """Seconds. An election takes at most 600 ms, but a starting node first reads its logs, perhaps from a slow disk."""
@@ -51,7 +48,7 @@ OFTEN_LEAVES = 0.7  # in an intense run
 QUIET_RESTART = 0.5  # the share of runs that restart servers after the last write
 
 
-def somebody_leaves(run: Simulation, random: Random) -> bool:
+def somebody_leaves(run: Run, random: Random) -> bool:
     """Return whether this run should stop some servers permanently. All topics must exist, because creating a topic
     needs more brokers than writing to it.
     """
@@ -59,13 +56,13 @@ def somebody_leaves(run: Simulation, random: Random) -> bool:
     made = len(run.metadata.partitions) >= shape.topics * shape.partitions
     # In intense runs other workloads are allowed too, if they only write to their own topics. Then they can also
     # continue without the stopped servers.
-    if run.options.intense:
+    if run.intense:
         alone = run.workloads.keys() <= {"log", "table", "expiring"} and all(w.ready for w in run.workloads.values())
         return random.random() < OFTEN_LEAVES and made and alone
     return random.random() < SOMEBODY_LEAVES and made and len(run.workloads) == 1
 
 
-def leavers(run: Simulation, random: Random) -> list[str]:
+def leavers(run: Run, random: Random) -> list[str]:
     """Choose servers that the cluster does not need: a random number, but never more than possible."""
     names = random.sample(run.machines.names, len(run.machines.names))
     dead: list[str] = []
@@ -84,7 +81,7 @@ def quiet_restarts(names: Sequence[str], random: Random) -> dict[str, Micros]:
     return {name: random.randint(1, longest_us) for name in sorted(chosen)}
 
 
-def can_do_without(run: Simulation, dead: Collection[str]) -> bool:
+def can_do_without(run: Run, dead: Collection[str]) -> bool:
     """Return whether the other servers have a majority of the voters, and enough replicas of each partition."""
     voters = list(run.machines.controllers.values())
     gone = {*dead, *run.oracle.lossy_voters}
@@ -100,7 +97,7 @@ def can_do_without(run: Simulation, dead: Collection[str]) -> bool:
 class Convergence:
     """Checks whether the cluster has recovered. The servers in `dead` are stopped permanently."""
 
-    def __init__(self, run: Simulation, dead: Collection[str] = ()) -> None:
+    def __init__(self, run: Run, dead: Collection[str] = ()) -> None:
         self._run = run
         self.dead = frozenset(dead)
         self._gone = {int(name[1:]) for name in dead if name in run.machines.brokers}

@@ -28,18 +28,15 @@ that follow the event are recorded with their times like all others, so a schedu
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 import msgspec
 
 from ..actors.kernel import Event
 
-if TYPE_CHECKING:
-    from .nemesis import Nemesis
-
 Micros = int
 Draws = Iterator[tuple[Micros, "Fault | When"]]
-Move = Callable[["Nemesis"], Draws]
+Move = Callable[[Any], Draws]
 
 HOSTS = frozenset(("host", "source", "target", "watcher", "gone", "publisher", "subscriber"))
 """The fields of faults that name a host. In a shortened schedule, this host may not exist any more."""
@@ -78,7 +75,7 @@ class Fault(msgspec.Struct, frozen=True, tag_field="do", tag=snake_case):
     harmless: ClassVar[bool] = False
     """Whether this fault only prepares another one. Then it is not counted."""
 
-    def strike(self, nemesis: Nemesis) -> bool:
+    def strike(self, nemesis: Any) -> bool:  # noqa: ANN401  # the `Nemesis`, which imports this module
         """Inject the fault now. Return False if there was nothing to break."""
         raise NotImplementedError
 

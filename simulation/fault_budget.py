@@ -64,3 +64,7 @@ class Budget:
     def controllers(self) -> list[str]:
         """Return the hosts of the voters in the metadata quorum."""
         return []
+
+    def may_grow(self) -> bool:
+        """Return whether a workload may add partitions."""
+        return True

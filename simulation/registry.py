@@ -11,14 +11,13 @@ others.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from .invariants.committed_reads import CommittedReadsChecker
 from .invariants.groups import GroupsChecker
 from .invariants.kafka_connections import KafkaConnectionsChecker
 from .invariants.levels import LevelsChecker
 from .invariants.log_contents import LogContentsChecker
 from .invariants.reassignments import ReassignmentsChecker
+from .invariants.run_view import RunView
 from .invariants.snapshots import SnapshotsChecker
 from .invariants.transaction_coordinators import TransactionCoordinatorsChecker
 from .invariants.transactions import TransactionsChecker
@@ -34,9 +33,6 @@ from .workloads.retention import RetentionWorkload
 from .workloads.security import SecurityWorkload
 from .workloads.transactions import TransactionsWorkload
 from .workloads.voters import VotersWorkload
-
-if TYPE_CHECKING:
-    from .run import Simulation
 
 _ALL: tuple[type[Workload], ...] = (
     LogWorkload,
@@ -54,7 +50,7 @@ WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""
 
 
-def families(run: Simulation) -> list[Checker]:
+def families(run: RunView) -> list[Checker]:
     """Return the checkers that only some workloads need. They run after `quorum`, `metadata`, `copies`, `leaders` and
     `judge` of the run, and may use the results of these.
     """
@@ -69,7 +65,7 @@ def families(run: Simulation) -> list[Checker]:
     ]
 
 
-def _of_transactions(run: Simulation) -> list[Checker]:
+def _of_transactions(run: RunView) -> list[Checker]:
     coordinators = TransactionCoordinatorsChecker(run)
     transactions = TransactionsChecker(run, coordinators)
     return [coordinators, transactions, CommittedReadsChecker(transactions)]

@@ -49,10 +49,10 @@ from .oracle import Oracle, Violation
 from .registry import WORKLOADS, families
 from .report import Report
 from .schedule import Schedule, Step
-from .swarm import Shape, Swarm
+from .swarm import Settings, Shape, Swarm
 from .swarm_draw import draw
 from .watchdog import SLOWEST, BoundedWorld, TooSlow, Watchdog
-from .workload import Command, Settings
+from .workload import Command
 from .workloads.log import LogWorkload
 
 FAULT_EVERY_S = 3.0
@@ -110,6 +110,8 @@ class Simulation:
     def __init__(self, seed: int, options: Options | None = None) -> None:
         self.options = options or Options()
         self.schedule = self.options.schedule
+        self.replays = self.schedule is not None
+        self.has_faults, self.intense = self.options.faults, self.options.intense
         self.world = BoundedWorld(seed)
         swarm = self.swarm = self.schedule.swarm if self.schedule is not None else self._draw(seed)
         assert swarm.seed == seed, f"a schedule of seed {swarm.seed} is played with it, not with {seed}"
@@ -186,6 +188,10 @@ class Simulation:
         if workload is not None:  # the workload may be missing in a shortened schedule
             self._record(command)
             command.perform(workload)
+
+    def actions(self) -> list[Fault | Command]:
+        """Return the faults and commands that are recorded so far."""
+        return [step.action for step in self.steps]
 
     def _record(self, action: Fault | Command) -> None:
         if not self.nemesis.healed:

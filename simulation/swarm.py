@@ -10,6 +10,8 @@ import msgspec
 
 from .network import NetworkRates
 
+Settings = dict[str, int | float | str | bool]  # of one workload
+
 
 class Shape(msgspec.Struct, frozen=True):
     """The size of the cluster, and the load of its clients."""
@@ -62,7 +64,7 @@ class Swarm(msgspec.Struct, frozen=True):
     down_us: int  # mean time until a process is restarted
     cut_us: int  # mean duration of a network partition
     pause_us: int  # longest pause
-    workloads: dict[str, dict[str, int | float | str | bool]] = {}  # additional workloads with their settings
+    workloads: dict[str, Settings] = {}  # additional workloads with their settings
     beyond: bool = False  # the run has more faults than the cluster must survive
     in_turn: bool = False  # a move begins only after the previous one has ended
 
@@ -106,5 +108,5 @@ class Swarm(msgspec.Struct, frozen=True):
         )
 
 
-def _words(settings: dict[str, int | float | str | bool]) -> str:
+def _words(settings: Settings) -> str:
     return ", ".join(f"{name} {value}" for name, value in settings.items())

@@ -34,23 +34,21 @@ itself, it adds a sentence to `complaints`. To add a workload, write a module in
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar, Protocol
 
 import msgspec
 
 from ..actors.kernel import Actor
 from ..storage.disk.memory import MemoryDisk
-from .fault import snake_case
+from .fault import Fault, snake_case
 from .history import Op
+from .invariants.run_view import RunView
+from .kafka_clients.selection import Selection
+from .nemesis import Nemesis
+from .swarm import Settings, Shape
 from .world import Boot, Micros, World
-
-if TYPE_CHECKING:
-    from .run import Simulation
-    from .swarm import Shape
-
-Settings = dict[str, int | float | str | bool]
 
 
 class Command(msgspec.Struct, frozen=True, tag_field="do", tag=snake_case):
@@ -62,6 +60,39 @@ class Command(msgspec.Struct, frozen=True, tag_field="do", tag=snake_case):
     def perform(self, workload: Workload) -> None:
         """Make the request now."""
         raise NotImplementedError
+
+
+class FirstWorkload(Protocol):
+    """The workload of every run. The others read its topics, and write to them."""
+
+    topics: list[str]
+    acknowledged: int
+
+    def places(self) -> list[tuple[str, int]]: ...
+    def partitions_of(self, topic: str) -> int: ...
+    def grown(self, topic: str, partitions: int) -> None: ...
+    def let_lead(self, partitions: list[tuple[str, int]]) -> None: ...
+    def conclude(self) -> None: ...
+
+
+class Run(RunView, Protocol):
+    """The parts of a run that its workloads may use."""
+
+    history: list[Op]
+    kafka: Selection
+    nemesis: Nemesis
+    replays: bool  # a schedule makes the choices
+    has_faults: bool
+    intense: bool
+
+    @property
+    def workload(self) -> FirstWorkload: ...
+
+    @property
+    def workloads(self) -> Mapping[str, Workload]: ...
+
+    def perform(self, command: Command) -> None: ...
+    def actions(self) -> list[Fault | Command]: ...
 
 
 class Workload:
@@ -84,7 +115,7 @@ class Workload:
         """Return a random shape as it shall be in a run with this workload. An expensive workload lowers the load."""
         return shape
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         self.run = run
         self.settings = settings
         self.world: World = run.world
@@ -96,7 +127,7 @@ class Workload:
         self.finished = False
         self.chance = run.world.random(f"workload/{self.name}")
         # Whether commands are drawn at random, rather than replayed from a schedule.
-        self._drawing = run.schedule is None
+        self._drawing = not run.replays
 
     # --- Phases ---
 

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from ..report import Report
 from ..run import Options, simulate
 from ..scenarios.replication import play
-from ..workload import Settings
+from ..swarm import Settings
 from .bug_sources import BUG_SOURCES
 from .bug_table import BUGS, Bug
 from .source_changes import applied, reached

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, suppress
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from ...actors.messages.envelope import Partition
 from ...storage.disk.interface import StorageError
@@ -13,12 +13,10 @@ from ...storage.log.log import CorruptLog, Log
 from ...storage.records.batch import BatchHeader, InvalidBatch, Record, iter_headers
 from .log_contents import Batches
 from .replica_logs import ReplicaLog
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from .run_view import RunView
 
 
-def damage_ignored(run: Simulation, host: str) -> AbstractContextManager[None]:
+def damage_ignored(run: RunView, host: str) -> AbstractContextManager[None]:
     """End a block silently if it cannot read a log on a disk that a fault has damaged."""
     return suppress(*(CorruptLog, StorageError, InvalidBatch) if host in run.oracle.lossy else ())
 
@@ -26,7 +24,7 @@ def damage_ignored(run: Simulation, host: str) -> AbstractContextManager[None]:
 class CommittedBatches:
     """Call `new` for each replica that an input has changed."""
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: RunView) -> None:
         self._run = run
         self._stored: dict[tuple[Partition, int, int], bytes] = {}  # by base offset and leader epoch
         self._batches = Batches()

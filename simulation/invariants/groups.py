@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ...actors.clients.group_consumer import GroupConsumerActor
 from ...actors.errors import ErrorCode
@@ -39,9 +39,7 @@ from ..kafka_clients.member import KafkaMember
 from ..oracle import Checker
 from ..state_views import coordinator_of, looking_at, shards_of
 from ..world import Host, World
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from .run_view import RunView
 
 STALE_US = 4_000_000
 """How old the answer of a replaced coordinator may be, if a client asks with the old leader epoch. This is the duration
@@ -106,7 +104,7 @@ class GroupsChecker(Checker):
     says = (OffsetsCommitted, OffsetsFetched, GroupHeartbeatDone)
     hears = (CommitOffsets, FetchOffsets, GroupHeartbeat)
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: RunView) -> None:
         self.run = run
         # how much of each log was checked, and whether the coordinator had loaded it
         self._looked: dict[Seen, tuple[int, bool]] = {}
@@ -234,13 +232,13 @@ class GroupsChecker(Checker):
         for partition, acked in fetch.acked.items():
             if fetch.partitions is not None and partition not in fetch.partitions:
                 continue
-            if partition not in answered and self.run.workloads["groups"].settings["retention_ms"]:
+            if partition not in answered and self.run.swarm.workloads["groups"]["retention_ms"]:
                 continue  # the offset may have expired
             self.premise("G6")
             kept = answered.get(partition)
             what = f"{source} told {kept} of {fetch.group} ({partition.index}), acknowledged is {acked}"
             if kept is None or kept.offset < 0:
-                if not self.run.workloads["groups"].settings["retention_ms"]:
+                if not self.run.swarm.workloads["groups"]["retention_ms"]:
                     self.violated("G6", what)
                 continue
             known = self._commits.get((fetch.group, partition), [])

@@ -7,16 +7,12 @@ above the highest level of any server, also of one that is down.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.messages.catalogue import wire_messages
 from ...actors.messages.envelope import Envelope
 from ..oracle import Checker
 from ..state_views import images_of
 from ..world import Host, World
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from .run_view import RunView
 
 
 class LevelsChecker(Checker):
@@ -25,7 +21,7 @@ class LevelsChecker(Checker):
     looks_at = frozenset(("controller",))
     hears = tuple(kind for kind in wire_messages() if kind.since_level > 1)
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: RunView) -> None:
         self.level = 1  # the highest level that a controller has applied
         self._run = run
 

@@ -22,7 +22,7 @@ from bisect import bisect_right, insort
 from collections.abc import Iterator
 from contextlib import suppress
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
+from typing import NamedTuple, Protocol, cast
 
 import msgspec
 
@@ -46,9 +46,7 @@ from ..oracle import Checker
 from ..state_views import DurableReader, ReplicaView, images_of, leading_of, replicas_of
 from ..world import EPOCH_WALL_MS, Host, World
 from .replica_logs import ReplicaLog, ReplicaLogsChecker
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from .run_view import RunView
 
 FOLLOWED_US = 3_000_000
 """After this time, followers know the start of their leader's log, and that it is committed."""
@@ -156,7 +154,7 @@ class LogContentsChecker(Checker):
     says = (Consumed, RecordsDeleted)
     hears = (DeleteRecords,)
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: RunView) -> None:
         self.run = run
         self.copies: ReplicaLogsChecker = run.copies
         self.contents: dict[Partition, Contents] = {}
@@ -286,8 +284,8 @@ class LogContentsChecker(Checker):
         self.premise("P25 marker" if marker else "P25 tombstone")
         if record.offset >= log.purged:
             self.violated("P25", f"{_at(host, log)} lacks the tombstone or marker {record}, but says {log.purged}")
-        workload = self.run.workloads.get(WATCHED[getattr(replicas_of(host)[partition], "topic", "")])
-        retention = 0 if workload is None else workload.settings["delete_retention_ms"]
+        settings = self.run.swarm.workloads.get(WATCHED[getattr(replicas_of(host)[partition], "topic", "")])
+        retention = 0 if settings is None else settings["delete_retention_ms"]
         assert isinstance(retention, int)
         if "wall_jump" not in self.run.swarm.weights and world.now - contents.since[record.offset] < retention * 990:
             self.violated("P25", f"{_at(host, log)} removed {record} before its {retention} ms were over")

@@ -56,7 +56,6 @@ class QuorumChecker(Checker):
     def __init__(self) -> None:
         self.copies: dict[tuple[int, str], _Seen] = {}  # by id and directory
         self.seen: dict[str, _Seen] = {}  # by host: the copy on which it ran last
-        self.sets = VoterSets(self)
         self._ids: dict[str, int] = {}  # by host
         # the leader of each epoch: its voter id, its host and the start of its process
         self.leaders: dict[int, tuple[int, str, int]] = {}
@@ -64,6 +63,7 @@ class QuorumChecker(Checker):
         # base offset and epoch of a batch -> its end and chain
         self.batches: dict[tuple[int, int], tuple[int, int]] = {}
         self.committed: dict[int, int] = {}  # the end of a committed batch -> its chain
+        self.sets = VoterSets(self, self.committed)
         # the end of a committed batch -> the epoch of the leader that committed it
         self.committed_in: dict[int, int] = {}
         self.true_hw = 0

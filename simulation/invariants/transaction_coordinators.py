@@ -10,8 +10,6 @@ The checkers see only messages that leave a node or go to its Kafka listener.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...actors.errors import ErrorCode
 from ...actors.messages.envelope import Envelope, Partition
 from ...actors.messages.transactions import EndOffsets, TransactionAnswer, TransactionState, WriteMarkers
@@ -23,9 +21,7 @@ from ..oracle import Checker
 from ..state_views import transaction_shards
 from ..world import Host, World
 from .committed_batches import CommittedBatches
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from .run_view import RunView
 
 
 class TransactionCoordinatorsChecker(Checker):
@@ -34,7 +30,7 @@ class TransactionCoordinatorsChecker(Checker):
     looks_at = frozenset(("broker", "transactions"))
     says = (WriteMarkers, EndOffsets, TransactionAnswer)
 
-    def __init__(self, run: Simulation) -> None:
+    def __init__(self, run: RunView) -> None:
         self.run = run
         self.decisions: dict[tuple[int, int], bool] = {}  # by producer id and number: whether it commits
         self.producers: dict[str, tuple[int, int]] = {}  # by transactional id: the last committed id and epoch

@@ -21,7 +21,7 @@ each such arrival, and excuses only the transactions that it concerns.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from ...actors.messages.envelope import Envelope
 from ...actors.messages.transactions import CommitOffsetsInTransaction, EndTransaction
@@ -32,11 +32,9 @@ from ..state_views import coordinator_of
 from ..transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Identity, Place, Session, Transaction
 from ..world import Host, Micros, World
 from .committed_batches import CommittedBatches
+from .run_view import RunView
 from .transaction_coordinators import TransactionCoordinatorsChecker
 from .transaction_log import Span, TransactionLog
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 MARKERS_US = 5_000_000
 """How long a healthy cluster may take to abort a transaction after its timeout."""
@@ -50,7 +48,7 @@ class TransactionsChecker(Checker):
     looks_at = frozenset(("broker",))
     hears = (EndTransaction, CommitOffsetsInTransaction)
 
-    def __init__(self, run: Simulation, coordinators: TransactionCoordinatorsChecker) -> None:
+    def __init__(self, run: RunView, coordinators: TransactionCoordinatorsChecker) -> None:
         self.run = run
         self._coordinators = coordinators
         self.logs: dict[Place, TransactionLog] = {}

@@ -12,15 +12,13 @@ The checker reads the sets from the logs. It does not believe what a controller 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ...actors.metadata.codec import decode_batches
 from ...actors.metadata.records import VotersChanged
 from ..log_mirror import Line, LogMirror
+from ..oracle import Checker
 from ..state_views import RaftView, VoterView
-
-if TYPE_CHECKING:
-    from .quorum import QuorumChecker
 
 Members = frozenset[tuple[int, str]]
 """The ids and directories of a set of voters."""
@@ -39,16 +37,17 @@ def members_of(voters: Mapping[int, VoterView]) -> Members:
 class VoterSets:
     """All sets of voters that any log has had."""
 
-    def __init__(self, quorum: QuorumChecker) -> None:
+    def __init__(self, quorum: Checker, chains: Mapping[int, int]) -> None:
+        """`chains` has the chain at the end of each committed batch."""
         self.founders: Members = frozenset()
         self.changing = False  # whether the run changes voters; otherwise no batch is decoded
-        self._quorum = quorum
+        self._quorum, self._chains = quorum, chains
         self._changes: list[_Change] = []  # the highest offset first
 
     @property
     def committed(self) -> Members:
         """The newest committed set."""
-        chains = self._quorum.committed
+        chains = self._chains
         return next((each.members for each in self._changes if chains.get(each.end) == each.chain), self.founders)
 
     def in_force(self, mirror: LogMirror, end: int) -> Members:
@@ -58,7 +57,7 @@ class VoterSets:
 
     def _last(self, mirror: LogMirror, end: int) -> _Change | None:
         for change in self._changes:
-            below = self._quorum.committed.get if change.end <= mirror.start else mirror.chain_below
+            below = self._chains.get if change.end <= mirror.start else mirror.chain_below
             if change.end <= end and below(change.end) == change.chain:
                 return change
         return None

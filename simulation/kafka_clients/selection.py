@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..workload import Settings
+from ..swarm import Settings
 from ..world import World
 from .classic_member import ClassicMember
 from .client import Setup

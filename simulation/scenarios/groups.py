@@ -20,7 +20,7 @@ from ..invariants.groups import GroupsChecker
 from ..network import NEVER
 from ..run import Options
 from ..state_views import coordinator_of
-from ..workload import Settings
+from ..swarm import Settings
 from ..workloads.classic_members import ClassicMemberActor
 from ..workloads.group_application import GROUP
 from ..workloads.groups import ASKER, CLASSIC, GroupsWorkload

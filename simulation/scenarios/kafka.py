@@ -11,7 +11,7 @@ from ...storage.log.log import Log
 from ...storage.records.batch import iter_headers, rebuild
 from ..run import Options
 from ..state_views import replicas_of
-from ..workload import Settings
+from ..swarm import Settings
 from ..workloads.kafka import RunScript
 from .replication import APART, ScenarioStage
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...actors.levels import HIGHEST_LEVEL
 from ..run import Options
-from ..workload import Settings
+from ..swarm import Settings
 from ..workloads.levels import Install, LevelsWorkload, Upgrade
 from .replication import APART, ScenarioStage
 

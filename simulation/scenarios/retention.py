@@ -17,7 +17,7 @@ from ...storage.records.batch import Record, decode_batch, encode_batch
 from ..invariants.log_contents import Contents
 from ..run import Options
 from ..state_views import replicas_of
-from ..workload import Settings
+from ..swarm import Settings
 from ..workloads.compacted_topic import CompactedTopicWorkload, Set
 from ..workloads.one_topic import OneTopic
 from ..workloads.retention import Put, RetentionWorkload, Trim

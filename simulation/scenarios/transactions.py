@@ -11,8 +11,8 @@ from ...actors.messages.transactions import TransactionAnswer, WriteMarkers
 from ...actors.metadata.internal_topics import TRANSACTIONS, partition_of
 from ..run import Options
 from ..state_views import PartitionStateView
+from ..swarm import Settings
 from ..transaction_history import OUTPUT, Place
-from ..workload import Settings
 from ..workloads.transaction_applications import Plan
 from ..workloads.transactions import COORDINATOR_PARTITIONS, Transact, TransactionsWorkload
 from ..world import NullObserver, World

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import AlterCluster, Failure, Why
@@ -38,12 +38,9 @@ from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...actors.metadata.broker_configs import LEADER_BALANCE_EVERY, LEADER_IMBALANCE
 from ...actors.metadata.image import MetadataImage
 from ..state_views import images_of
-from ..swarm import Shape
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 from ..world import Micros
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 Place = tuple[str, int]
 
@@ -124,7 +121,7 @@ class Grow(Command, frozen=True):
 
     def perform(self, workload: Workload) -> None:
         assert isinstance(workload, ChangesWorkload)
-        if not workload.run.budget.may_grow():
+        if not workload.run.nemesis.budget.may_grow():
             return
         workload.change("grow", lambda n, me: CreatePartitions(n, me, self.topic, self.total), self.topic, self.total)
 
@@ -150,7 +147,7 @@ class ChangesWorkload(Workload):
             return None
         return {"every_us": random.randint(300_000, 3_000_000), "drains": random.random() < 0.4}
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.brokers = [int(name[1:]) for name in run.machines.brokers]
         self.outcomes: Counter[str] = Counter()  # the outcomes of requests

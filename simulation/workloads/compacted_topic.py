@@ -12,7 +12,8 @@ from random import Random
 from typing import TYPE_CHECKING, ClassVar
 
 from ...storage.records.batch import Record
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings
+from ..workload import Command, Workload
 from ..world import EPOCH_WALL_MS
 from .one_topic import OneTopic, some_producers
 

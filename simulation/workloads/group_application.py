@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from ...actors.clients.commands import ChunksConsumed, CommitPositions, Failure, Release
 from ...actors.clients.consumer_callbacks import Chunk
@@ -18,13 +18,12 @@ from ...actors.clients.consumer_coordinator import AssignedPartition
 from ...actors.clients.group_consumer import GroupConsumerActor
 from ...actors.errors import ErrorCode
 from ...actors.groups.records import grouped
+from ...actors.kernel import Message
 from ...actors.messages.envelope import Partition
 from ...actors.messages.groups import Plan, PlanShare, PlanTask
 from ..history import NEVER, Op, Outcome
-from ..world import Micros
-
-if TYPE_CHECKING:
-    from .groups import GroupsWorkload
+from ..swarm import Settings
+from ..world import Micros, World
 
 Place = tuple[str, int]
 """A topic, and the index of a partition."""
@@ -33,10 +32,29 @@ GROUP = "g"
 COMMIT_TIMEOUT_MS = 8_000
 
 
+class Group(Protocol):
+    """The workload, as its applications see it."""
+
+    world: World
+    settings: Settings
+    history: list[Op]
+    complaints: list[str]
+    failures: dict[str, int]
+    kept: int
+
+    def figure(self, name: str) -> int: ...
+    def tell(self, application: Application, message: Message) -> None: ...
+    def subscribe(self, application: Application) -> None: ...
+    def gone(self, application: Application) -> None: ...
+    def spoilt(self, name: str, plan: Plan) -> Plan: ...
+    def deliver(self, place: Place, first: int, end: int) -> None: ...
+    def note(self, op: Op) -> None: ...
+
+
 class Application:
     """The application of one process of a member. After a restart, the member gets a new one."""
 
-    def __init__(self, workload: GroupsWorkload, process: str, life: int) -> None:
+    def __init__(self, workload: Group, process: str, life: int) -> None:
         self.workload = workload
         self.process = process
         self.life = life

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...actors.clients.commands import AskCoordinator, Close, Failure, Start, Subscribe
 from ...actors.clients.consumer_callbacks import ConsumerSettings
@@ -32,15 +32,12 @@ from ..history import NEVER, Op, Outcome
 from ..kafka_clients.client import Setup
 from ..kafka_clients.member import Membership
 from ..state_views import coordinator_of
-from ..swarm import Shape
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 from ..world import Boot, Micros
 from .classic_members import ClassicMemberActor
 from .group_application import COMMIT_TIMEOUT_MS, GROUP, Application, Place
 from .group_asker import GroupAsker
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 CLASSIC = "c"
 ASKER = "gasker"
@@ -191,7 +188,7 @@ class GroupsWorkload(Workload):
             "max_members": random.choice((1_000, 1_000, max(2, members - 1))),
         }
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         # offsets that members of `g` got; disjoint ranges in increasing order
         self.delivered: dict[Place, list[tuple[int, int]]] = {}

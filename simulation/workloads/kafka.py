@@ -7,19 +7,16 @@ Its commands also let clients stop reading for a while.
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...actors.clients.commands import Close
 from ...transport.kafka.limits import Limits
 from ..kafka_clients.client import KafkaClient
-from ..swarm import Shape
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 from ..world import Micros
 from ..world.streams import StreamRates
 from .log import SCRIPT, Send
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 
 class RunScript(Command, frozen=True):
@@ -69,7 +66,7 @@ class KafkaWorkload(Workload):
             "every_us": random.choice((500_000, 2_000_000)),
         }
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         run.machines.serve_kafka(Limits())
         split, stall, window = float(settings["split"]), float(settings["stall"]), int(settings["window"])
@@ -96,7 +93,7 @@ class KafkaWorkload(Workload):
     def run_script(self, command: RunScript) -> None:
         self._number = max(self._number, command.number + command.count)
         for number in range(command.number, command.number + command.count):
-            self.run.workload.send(Send(SCRIPT, command.topic, command.index, number, 1))
+            Send(SCRIPT, command.topic, command.index, number, 1).perform(self.run.workloads[Send.of])
         self.world.tell(SCRIPT, "producer", Close())
 
     def _draw(self) -> None:

@@ -7,7 +7,7 @@ asks for the newest level at random times, also too early.
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import AlterCluster, Failure
@@ -16,11 +16,8 @@ from ...actors.kernel import Message
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import RaiseLevel
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
-from ..swarm import Shape
-from ..workload import Command, Settings, Workload
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 
 HOST = "upgrader"
 TIMEOUT_MS = 5_000
@@ -63,7 +60,7 @@ class LevelsWorkload(Workload):
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
         return {"every_us": random.randint(300_000, 2_000_000), "old_share": random.choice((0.3, 0.6, 1.0))}
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.pending = 0  # requests without an outcome
         self.raised = False

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import (
@@ -41,11 +41,9 @@ from ..history import Op, Outcome
 from ..kafka_clients.client import Setup
 from ..kafka_clients.consumer import KafkaConsumer
 from ..kafka_clients.producer import KafkaProducer
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings
+from ..workload import Command, Run, Workload
 from ..world import Micros
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 MAX_OUTSTANDING = 60
 LATEST_EVERY_US = 700_000
@@ -220,7 +218,7 @@ class LogWorkload(Workload):
 
     name = "log"
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         shape = self.shape = run.swarm.shape
         self.bootstrap = run.machines.brokers

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import (
@@ -35,11 +35,9 @@ from ...actors.messages.consume import EARLIEST, LATEST
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
 from ...storage.records.batch import Record
 from ..invariants.log_contents import LogContentsChecker
-from ..workload import Settings, Workload
+from ..swarm import Settings
+from ..workload import Run, Workload
 from ..world import Micros
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 MAX_OUTSTANDING = 40
 
@@ -144,7 +142,7 @@ class OneTopic(Workload):
 
     topic: ClassVar[str]
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.made = False
         self.partitions = int(settings["partitions"])

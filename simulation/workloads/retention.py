@@ -9,19 +9,16 @@ jump too. The remaining records must be all committed records from some offset o
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...actors.clients.commands import Failure, RemoveRecords
 from ...actors.kernel import Message
 from ...actors.messages.consume import LATEST
 from ...storage.records.batch import Record
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 from ..world import EPOCH_WALL_MS
 from .one_topic import OneTopic, some_producers
-
-if TYPE_CHECKING:
-    from ..run import Simulation
-    from ..swarm import Shape
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 
@@ -74,7 +71,7 @@ class RetentionWorkload(OneTopic):
             "trim_ms": random.choice((400, 1500, 5000)),
         }
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self._trims = 0  # deletions without an outcome
 

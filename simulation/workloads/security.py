@@ -10,7 +10,7 @@ raises their numbers, and sends them to any server.
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import asdict, astuple, replace
 
@@ -31,12 +31,9 @@ from ...actors.metadata.image import MetadataImage
 from ...actors.node import Node
 from ...actors.quota_meter import QuotaMeter
 from ..state_views import images_of
-from ..swarm import Shape
-from ..workload import Command, Settings, Workload
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 from ..world import Host, NullObserver, World
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 HOST = "operator"
 TIMEOUT_MS = 5_000
@@ -102,7 +99,7 @@ class SecurityWorkload(Workload):
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
         return {"every_us": random.randint(20_000, 100_000)}
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.pending = 0  # requests without an outcome
         self.expected: dict[Acl, bool] = {}  # whether an ACL exists, by its last acknowledged change

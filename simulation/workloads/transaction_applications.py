@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Literal
+from typing import Literal, Protocol
 
 import msgspec
 
@@ -18,6 +18,8 @@ from ...actors.clients.consumer_coordinator import AssignedPartition
 from ...actors.kernel import Message
 from ...actors.messages.consume import LATEST
 from ...storage.records.batch import Record
+from ..invariants.committed_reads import CommittedReadsChecker
+from ..invariants.transactions import TransactionsChecker
 from ..kafka_clients.client import Future, spawn
 from ..kafka_clients.member import KafkaMember
 from ..transaction_history import (
@@ -32,10 +34,8 @@ from ..transaction_history import (
     Transaction,
     TransactionalClient,
 )
-from ..world import Micros
-
-if TYPE_CHECKING:
-    from .transactions import TransactionsWorkload
+from ..workload import Run
+from ..world import Micros, World
 
 Ending = Literal["commit", "abort", "abort_at_once", "commit_once", "die", "die_in_commit"]
 """`abort_at_once` does not wait for acknowledgements. `commit_once` does not repeat an EndTxn without an answer."""
@@ -54,10 +54,25 @@ class Plan(msgspec.Struct, frozen=True):
     late_us: Micros = 0
 
 
+class Pipeline(Protocol):
+    """The workload, as its applications see it."""
+
+    run: Run
+    world: World
+    complaints: list[str]
+    checker: TransactionsChecker
+    reads: CommittedReadsChecker
+    partitions: int
+    trimmed: set[str]
+    newest: dict[str, Writer]
+
+    def told(self, transaction: Transaction, commit: bool) -> None: ...
+
+
 class Process:
     """The parts that all applications share."""
 
-    def __init__(self, workload: TransactionsWorkload, name: str) -> None:
+    def __init__(self, workload: Pipeline, name: str) -> None:
         self.workload, self.world, self.name = workload, workload.world, name
         self.host = self.world.hosts[name]
 
@@ -77,7 +92,7 @@ class Writer(Process):
     client: TransactionalClient
     _session: Session
 
-    def __init__(self, workload: TransactionsWorkload, name: str, transactional_id: str, raises_epochs: bool) -> None:
+    def __init__(self, workload: Pipeline, name: str, transactional_id: str, raises_epochs: bool) -> None:
         super().__init__(workload, name)
         self.transactional_id, self._raises_epochs = transactional_id, raises_epochs
         self.detours: dict[str, Micros] = {}  # those of a Kafka client
@@ -169,7 +184,7 @@ class Writer(Process):
 class Reader(Process):
     """The callbacks of a consumer with `read_committed`. It passes all records to the checker."""
 
-    def __init__(self, workload: TransactionsWorkload, name: str) -> None:
+    def __init__(self, workload: Pipeline, name: str) -> None:
         Process.__init__(self, workload, name)
         self.positions: dict[Place, int] = {}
         self._reached: dict[Place, int] = {}  # the highest positions before the last `seek`
@@ -232,7 +247,7 @@ class Stage(Writer, Reader):
 
     consumer: KafkaMember
 
-    def __init__(self, workload: TransactionsWorkload, name: str, transactional_id: str, raises_epochs: bool) -> None:
+    def __init__(self, workload: Pipeline, name: str, transactional_id: str, raises_epochs: bool) -> None:
         Writer.__init__(self, workload, name, transactional_id, raises_epochs)
         Reader.__init__(self, workload, name)
         self._arrived: dict[Place, list[Record]] = {}

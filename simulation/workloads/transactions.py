@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, ClassVar, get_args
+from typing import ClassVar, get_args
 
 from msgspec.structs import replace
 
@@ -47,15 +47,12 @@ from ..kafka_clients.member import Membership
 from ..kafka_clients.producer import KafkaProducer
 from ..kafka_clients.selection import PROTOCOLS
 from ..kafka_clients.transactional_producer import TransactionalProducer
-from ..swarm import Shape
+from ..swarm import Settings, Shape
 from ..transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Place, Transaction
-from ..workload import Command, Settings, Workload
+from ..workload import Command, Run, Workload
 from ..world import Boot
 from .native_transactions import NativeClient
 from .transaction_applications import Ending, Plan, Reader, Stage, Writer
-
-if TYPE_CHECKING:
-    from ..run import Simulation
 
 ADMIN, READER, PLAIN = "txadmin", "txreader", "txplain"
 NATIVE = "native"
@@ -179,7 +176,7 @@ class TransactionsWorkload(Workload):
             shape, topics=1, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=150, batch_records=6
         )
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         checkers = run.oracle.checkers
         self.checker = next(each for each in checkers if isinstance(each, TransactionsChecker))

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import replace
 
@@ -29,11 +29,8 @@ from ..invariants.voters import Members
 from ..moves.network import Cut
 from ..moves.processes import Crash, PowerLoss
 from ..state_views import raft_of
-from ..swarm import Shape
-from ..workload import Command, Settings, Workload
-
-if TYPE_CHECKING:
-    from ..run import Simulation
+from ..swarm import Settings, Shape
+from ..workload import Command, Run, Workload
 
 HOST = "elector"
 TIMEOUT_MS = 6_000
@@ -103,7 +100,7 @@ class VotersWorkload(Workload):
     def lighten(cls, shape: Shape) -> Shape:
         return replace(shape, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=150, topics=1)
 
-    def __init__(self, run: Simulation, settings: Settings) -> None:
+    def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.pending = 0  # requests without an outcome
         self.shelf: dict[tuple[str, int], DiskSnapshot] = {}  # the disks that were taken out, by host and formatting
@@ -164,7 +161,7 @@ class VotersWorkload(Workload):
         elif not self.pending or chance.random() < 0.2:
             for _ in range(1 if chance.random() < 0.8 else 2):
                 self.ask(self._draw_change())
-            if self.run.options.faults and chance.random() < float(self.settings["aimed"]):
+            if self.run.has_faults and chance.random() < float(self.settings["aimed"]):
                 self._aim()
 
     def _draw_change(self) -> ChangeVoter:

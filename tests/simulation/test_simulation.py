@@ -22,8 +22,7 @@ from barnabas.simulation.network import NEVER, both_ways
 from barnabas.simulation.registry import WORKLOADS
 from barnabas.simulation.run import FAULT_EVERY_S, LEAST_WORK, Options, Simulation, simulate
 from barnabas.simulation.run_transcript import Story
-from barnabas.simulation.swarm import Shape
-from barnabas.simulation.workload import Settings
+from barnabas.simulation.swarm import Settings, Shape
 from barnabas.simulation.workloads.changes import Grow
 from barnabas.simulation.workloads.groups import OURS
 from barnabas.simulation.workloads.retention import RetentionWorkload
