@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ...actors.access_refusals import AccessRefusals
 from ...actors.broker.broker import Broker, Stop
@@ -16,7 +15,7 @@ from ...storage.disk.descriptors import LEAST_SHARE, METRICS_DESCRIPTORS, descri
 from ...storage.disk.flush import System
 from ...storage.disk.real import RealDisk
 from ...transport.clock import monotonic, monotonic_ns
-from ...transport.node_loop import GRACEFUL, Ended, NodeLoop
+from ...transport.node_loop import NodeLoop
 from ..config.link_ports import dialled
 from ..directory.event_file import EventFile
 from ..directory.format_migration import migrate
@@ -25,17 +24,9 @@ from ..directory.moved_addresses import moved_addresses
 from .added_nodes import AddedNodes
 from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
 from .node_actors import BROKER
-from .registry_libraries import need_libraries
 from .reports import NodeReport
+from .services import Services
 from .slow_inputs import SlowInputs
-from .start_progress import StartProgress
-
-if TYPE_CHECKING:
-    from asyncio import Task
-
-    from ..monitoring.server import MetricsServer
-    from ..workloads.runner import WorkloadRunner
-    from .registry_runner import RegistryRunner
 
 RESERVE = RESERVE_BYTES // 2
 """The part of the broker's reserve that followers leave free. They use the rest to copy what leaders have accepted."""
@@ -59,8 +50,9 @@ def opened_node(
     """Lock the data directory, which the caller has claimed, and assemble the node. Yield its loop, and a function that
     writes an event. `tell` gets the reports for the launcher. `sharers` divide the descriptors of this process.
     """
-    node = formatted.config.node(node_id)
-    directory = formatted.config.data_of(node)
+    config = formatted.config
+    node = config.node(node_id)
+    directory = config.data_of(node)
     budget = descriptor_budget(sharers)
     with ExitStack() as stack:
         disk = stack.enter_context(
@@ -68,95 +60,35 @@ def opened_node(
         )
         disk.lock()
         migrate(disk)
-        events = stack.enter_context(closing(EventFile(directory, node_id)))
-        made = assemble(formatted, node_id, disk, make_node, events.newest(REMEMBERED))
-        progress: list[StartProgress] = []
-        workloads: list[WorkloadRunner] = []
-        tasks: list[Task[None]] = []
-        registry: RegistryRunner | None = None
-        if node.is_registry:
-            need_libraries()
-            from . import registry_runner
-
-            registry = stack.enter_context(closing(registry_runner.RegistryRunner(formatted, node, tell, log)))
-
-        def begun(node_loop: NodeLoop) -> None:
-            on_start(node_loop)
-            tell(NodeReport("listening", node_id))
-            progress.append(StartProgress(node_id, made, lambda: system.reads, tell))
-            emit = partial(note, address(made.endpoint, node.actors[0]))
-            if monitor is not None:
-                monitor.start(node_loop.counters)
-            if registry is not None:
-                registry.start(emit, refusals)
-            if certificates:
-                from .certificate_watch import watch_certificates
-
-                tasks.append(watch_certificates(formatted, certificates, partial(note, address(made.endpoint, "node"))))
-            if node.has_workload:
-                from ..workloads.runner import WorkloadRunner
-
-                workloads.append(WorkloadRunner(formatted, node, emit))
-
-        def over(ended: Ended) -> None:
-            for task in tasks:
-                task.cancel()
-            for watching in progress:
-                watching.close()
-            if monitor is not None:
-                monitor.stop()
-            if registry is not None:
-                registry.stop()
-            for workload in workloads:
-                workload.close(graceful=ended.how in GRACEFUL)
-
-        def note(actor: Address, event: Event) -> None:
-            added_nodes.note(event, node_loop)
-            node_loop.tell(EVENTS, EventLogged(events.write(actor, event)))
-            if monitor is not None:
-                monitor.metrics.note(event)
-            if on_event is not None:
-                on_event(event)
-
-        def refused(event: Event) -> None:
-            log(f"{event.sentence()}: {event.cause}")
-            note(address(made.endpoint, "node"), event)
-
-        refusals = AccessRefusals(refused, lambda: monotonic_ns() / 1e9)
-        meter = QuotaMeter(lambda: monotonic_ns() / 1e9)
-        config = formatted.config
+        file = stack.enter_context(closing(EventFile(directory, node_id)))
+        made = assemble(formatted, node_id, disk, make_node, file.newest(REMEMBERED))
         place = node_endpoints(config, node)
-        added_nodes = AddedNodes(place)
+        events = _Events(file, made.endpoint, AddedNodes(place), log)
+        refusals, meter = AccessRefusals(events.refused, _seconds), QuotaMeter(_seconds)
         keys, doorkeeper = None, None
         if config.cluster.secure:
             from .secure_node import secure_node
 
             keys, doorkeeper = secure_node(formatted, directory, made, refusals, meter)
-        slow_inputs = SlowInputs(log, lambda: monotonic_ns() / 1e9)
         connections = max(LEAST_SHARE, budget.connections - (METRICS_DESCRIPTORS if node.metrics else 0))
         listener = kafka_listener(formatted, node_id, made, log, connections, refusals, meter)
+        slow_inputs = SlowInputs(log, _seconds)
+
+        services = Services(formatted, node, made, events.of, refusals, log, stack)
+        services.add(on_start)
+        services.add_progress(tell, lambda: system.reads)
+        if node.is_registry:
+            services.add_registry(tell)
         listeners = getattr(listener, "listeners", [listener] if listener else [])
-        contexts = {
-            each.state.view.listener: each.logins.settings.contexts for each in listeners if hasattr(each, "logins")
-        }
-        with_tls = {name: each for name, each in contexts.items() if each is not None}
-        if with_tls and isinstance(broker := made.actors.get(BROKER), Broker):
-            from .certificate_watch import invalid_certificates
+        services.note_certificates(listeners)
+        metrics = services.add_metrics(node.metrics, listeners, meter, slow_inputs) if node.metrics else None
+        if services.certificates:
+            services.add_certificate_watch()
+        if node.has_workload:
+            services.add_workload()
 
-            broker.queries.invalid_certificates = partial(invalid_certificates, with_tls)
-        contexts |= {"registry": registry.contexts} if registry else {}
-        certificates = {port: each for port, each in contexts.items() if each is not None}
-        monitor: MetricsServer | None = None
-        if node.metrics is not None:
-            from ..monitoring import node_metrics, server
-
-            counting = node_metrics.Counting(listeners, refusals, meter, lambda: slow_inputs.count, certificates)
-            metrics = node_metrics.NodeMetrics(formatted, node_id, made, counting)
-            monitor = stack.enter_context(
-                closing(server.MetricsServer(formatted, node.metrics, made, metrics, log, refusals))
-            )
-            certificates |= {"metrics": monitor.contexts} if monitor.contexts else {}
-        node_loop = NodeLoop(
+        events.observers = [each for each in (metrics and metrics.note, on_event) if each]
+        events.loop = NodeLoop(
             made,
             bind=place.bind,
             broadcast=place.broadcast,
@@ -168,16 +100,44 @@ def opened_node(
             keys=keys,
             doorkeeper=doorkeeper,
             dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),
-            on_start=begun,
-            on_stop=over,
-            on_event=note,
+            on_start=services.start,
+            on_stop=services.stop,
+            on_event=events.note,
             on_turn=_serving_reporter(node_id, made, tell),
             on_slow=slow_inputs.note,
-            on_flushed=None if monitor is None else monitor.metrics.flushes.observe,
+            on_flushed=None if metrics is None else metrics.flushes.observe,
             log=log,
             signals=signals,
         )
-        yield node_loop, note
+        yield events.loop, events.note
+
+
+def _seconds() -> float:
+    return monotonic_ns() / 1e9
+
+
+class _Events:
+    """Takes each event of a node to its file, to its feed and to the observers."""
+
+    loop: NodeLoop
+
+    def __init__(self, file: EventFile, endpoint: str, added_nodes: AddedNodes, log: Callable[[str], None]) -> None:
+        self._file, self._endpoint, self._added_nodes, self._log = file, endpoint, added_nodes, log
+        self.observers: list[Callable[[Event], None]] = []
+
+    def note(self, actor: Address, event: Event) -> None:
+        self._added_nodes.note(event, self.loop)
+        self.loop.tell(EVENTS, EventLogged(self._file.write(actor, event)))
+        for observer in self.observers:
+            observer(event)
+
+    def of(self, actor: str) -> Callable[[Event], None]:
+        """Return a function that writes events in the name of this actor."""
+        return partial(self.note, address(self._endpoint, actor))
+
+    def refused(self, event: Event) -> None:
+        self._log(f"{event.sentence()}: {event.cause}")
+        self.of("node")(event)
 
 
 def _serving_reporter(
