@@ -25,8 +25,10 @@ class WaitingRequest(Protocol):
 class SessionLogin(Protocol):
     """The part of `login.Login` that connections and handlers use."""
 
-    bare: bool
     mechanisms: tuple[str, ...]
+
+    @property
+    def bare(self) -> bool: ...
 
     def admits(self, frame: memoryview) -> bool: ...
 

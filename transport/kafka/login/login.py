@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import hmac
 import secrets
+from enum import Enum, auto
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -17,7 +18,6 @@ from ....actors.errors import ErrorCode
 from ....actors.events.security import RefusalKind
 from ....actors.messages.security import Scram, ScramCredential
 from ....actors.metadata.authorizer import ANONYMOUS, Identity
-from ...clock import wall_ns
 from ...passwords import PasswordChecks, credential_of, false_credential
 from ...tls_subject import subject_of
 from ..api_keys import API_VERSIONS, APIS
@@ -51,6 +51,29 @@ class _Proven(NamedTuple):
     lifetime_ms: int = 0  # 0: without an end
 
 
+class _Stage(Enum):
+    """How far a connection has come. It never leaves the last two."""
+
+    TLS = auto()
+    STRANGER = auto()
+    KNOWN = auto()  # the client has logged in; its session may have expired
+    REFUSED = auto()  # a stranger was refused, or has left
+    DISMISSED = auto()  # the same for a known client
+
+
+_KNOWN = (_Stage.KNOWN, _Stage.DISMISSED)
+_OVER = (_Stage.REFUSED, _Stage.DISMISSED)
+
+
+class _Exchange:
+    """The tokens from a SaslHandshake to the login. A known client begins another one to renew its session."""
+
+    def __init__(self, *, bare: bool) -> None:
+        self.bare = bare  # after SaslHandshake 0, each frame is a token without a header
+        self.scram: ScramExchange | None = None  # None unless the second message of SCRAM is next
+        self.bad_token = ""  # why a token was refused, while its client has yet to confirm the challenge
+
+
 class Logins:
     """The state that the logins of one listener share."""
 
@@ -68,15 +91,10 @@ class Login:
         self._logins, self._connection = logins, connection
         self._settings, self._state = logins.settings, logins.state
         self.mechanisms = self._settings.mechanisms
-        self.bare = False  # after SaslHandshake 0, each frame is a token without a header
+        self._stage = _Stage.STRANGER if self._settings.contexts is None else _Stage.TLS
         self._valid_until = -_FOR_EVER  # in the scheduler's time
-        self._known = False  # the client has logged in once
-        self._secured = self._settings.contexts is None
-        self._over = False  # the connection is refused or lost
         self._mechanism = ""
-        self._exchanging = False  # a SaslHandshake has begun an exchange
-        self._scram: ScramExchange | None = None  # None unless the second message of SCRAM is next
-        self._bad_token = ""  # why a token was refused, while its client has yet to confirm the challenge
+        self._exchange: _Exchange | None = None
         self._check: asyncio.Future[bool] | None = None  # of a password
         self._user: tuple[str, int] | None = None  # its key in `Logins.of_users`
         self._deadline = self._state.scheduler.call_later(self._settings.login_ms / 1000, self._too_late)
@@ -84,14 +102,30 @@ class Login:
             most = min(self._settings.request_bytes, self._state.limits.socket_request_max_bytes)
             connection.limit(logins.budget, 1, most)
 
+    @property
+    def bare(self) -> bool:
+        """Whether each frame is a token without a header."""
+        return self._exchange is not None and self._exchange.bare
+
+    @property
+    def _known(self) -> bool:
+        return self._stage in _KNOWN
+
+    def _advance(self, stage: _Stage) -> None:
+        if self._stage not in _OVER:
+            self._stage = stage
+
+    def _admit_no_more(self) -> None:
+        self._advance(_Stage.DISMISSED if self._known else _Stage.REFUSED)
+
     # --- The connection
 
     def admits(self, frame: memoryview) -> bool:
         """Whether this frame may be handled now. If not, the connection ends."""
-        if self._over:
+        if self._stage in _OVER:
             self._connection.drop_frames()
             return False
-        if self.bare:
+        if self._exchange is not None and self._exchange.bare:
             return True
         if len(frame) < HEADER_LEAST:
             self.end("login", f"a frame of {len(frame)} bytes is not a request")
@@ -114,7 +148,7 @@ class Login:
 
     def secured(self, certificate: bytes | None) -> None:
         """Note the end of the TLS handshake. As in Kafka, a certificate gives the principal only without SASL."""
-        self._secured = True
+        self._advance(_Stage.STRANGER)
         if self._settings.mechanisms:
             return
         if certificate is None:
@@ -132,8 +166,8 @@ class Login:
 
     def report(self, kind: RefusalKind, cause: str, user: str = "") -> None:
         """Report the first refusal of this connection, and admit nothing more."""
-        if not self._over:
-            self._over = True
+        if self._stage not in _OVER:
+            self._admit_no_more()
             self._state.counters.unauthenticated += 1
             session = self._connection.session
             principal = session.identity.principal if self._known else f"User:{user}" if user else ""
@@ -148,18 +182,18 @@ class Login:
     def lost(self) -> None:
         """Note the end of the transport. The requests of a known client go on."""
         self._deadline.cancel()
-        if self._bad_token:
-            self.report("login", f"{self._mechanism}: {self._bad_token}")
+        if self._exchange is not None and self._exchange.bad_token:
+            self.report("login", f"{self._mechanism}: {self._exchange.bad_token}")
         self._follow(None)
         if self._check is not None or not self._known:
-            self._over = True
+            self._admit_no_more()
             self._connection.give_up()
         if self._check is not None:
             self._check.cancel()
 
     def _too_late(self) -> None:
         seconds = f"{self._settings.login_ms / 1000:g} s"
-        if self._secured:
+        if self._stage is not _Stage.TLS:
             self.end("login", f"the client has not logged in within {seconds}, {self._settings.expected}")
         else:
             self.end("handshake", f"the TLS handshake was not complete after {seconds}")
@@ -167,7 +201,8 @@ class Login:
     def _admit(self, principal: str, until: float) -> None:
         session = self._connection.session
         session.identity = Identity(principal, session.host)
-        self._known, self._valid_until = True, until
+        self._advance(_Stage.KNOWN)
+        self._valid_until = until
         self._deadline.cancel()
         self._connection.limit(self._state.budget, HEADER_LEAST, self._state.limits.socket_request_max_bytes)
 
@@ -186,7 +221,7 @@ class Login:
 
     def handshake(self, mechanism: str, version: int) -> ErrorCode:
         """Begin an exchange. After an error the connection closes."""
-        if self._exchanging or (self._known and version == 0):
+        if self._exchange is not None or (self._known and version == 0):
             self._refuse("the client has sent a SaslHandshake in the middle of a login or session")
             return ErrorCode.ILLEGAL_SASL_STATE
         if mechanism not in self.mechanisms:
@@ -195,31 +230,31 @@ class Login:
         if self._known and mechanism != self._mechanism:
             self._refuse(f"the client has logged in with {self._mechanism}, and cannot change to {mechanism}")
             return ErrorCode.ILLEGAL_SASL_STATE
-        self._mechanism, self._exchanging, self.bare = mechanism, True, version == 0
+        self._mechanism, self._exchange = mechanism, _Exchange(bare=version == 0)
         return ErrorCode.NONE
 
     async def authenticate(self, token: bytes, context: WaitingRequest) -> sasl_authenticate.SaslAuthenticateResponse:
         """Answer one token. After an error the connection closes."""
         response = sasl_authenticate.SaslAuthenticateResponse
-        if not self._exchanging:
+        if (exchange := self._exchange) is None:
             self._refuse(cause := "the client has sent SaslAuthenticate without a SaslHandshake")
             return response(ErrorCode.ILLEGAL_SASL_STATE, cause)
         try:
-            if self._bad_token:
-                raise LoginFailed(self._bad_token)
-            if self._mechanism in _SCRAMS and self._scram is None:
+            if exchange.bad_token:
+                raise LoginFailed(exchange.bad_token)
+            if self._mechanism in _SCRAMS and exchange.scram is None:
                 first = read_client_first(token)
                 credential = self._credential(first.user, _SCRAMS[self._mechanism])
-                self._scram = ScramExchange(first, credential, secrets.token_hex(16))
-                return response(error_message=None, auth_bytes=self._scram.challenge)
-            proven = await self._prove(token, context)
+                exchange.scram = ScramExchange(first, credential, secrets.token_hex(16))
+                return response(error_message=None, auth_bytes=exchange.scram.challenge)
+            proven = await self._prove(token, exchange.scram, context)
             if self._known and f"User:{proven.user}" != self._connection.session.identity.principal:
                 raise LoginFailed("the client cannot log in again as another user")
             if self._known and proven.created != (self._user and self._user[1]):
                 raise wrong_credentials("the user was deleted", proven.user)
         except LoginFailed as failure:
             if isinstance(failure, _BadToken):  # RFC 7628, section 3.2.2
-                self._bad_token = failure.cause
+                exchange.bad_token = failure.cause
                 return response(error_message=None, auth_bytes=_BAD_TOKEN)
             self.report("login", f"{self._mechanism}: {failure.cause}", failure.user)
             self._state.scheduler.call_later(self._settings.failure_delay_ms / 1000, lambda: self._wake(context))
@@ -227,15 +262,14 @@ class Login:
             self._close_soon()
             return response(ErrorCode.SASL_AUTHENTICATION_FAILED, f"Authentication failed: {failure.told}")
         lifetime_ms = min(_LONGEST_MS, min(filter(None, (proven.lifetime_ms, self._settings.reauth_ms)), default=0))
-        self._exchanging, self._scram, self.bare = False, None, False
+        self._exchange = None
         self._follow(None if proven.created is None else (proven.user, proven.created))
         self._admit(f"User:{proven.user}", self._state.now + lifetime_ms / 1000 if lifetime_ms else _FOR_EVER)
         return response(error_message=None, auth_bytes=proven.answer, session_lifetime_ms=lifetime_ms)
 
-    async def _prove(self, token: bytes, context: WaitingRequest) -> _Proven:
-        if self._scram is not None:
-            answer = self._scram.finish(token)
-            return self._user_with(self._scram.user, self._scram.credential, answer)
+    async def _prove(self, token: bytes, scram: ScramExchange | None, context: WaitingRequest) -> _Proven:
+        if scram is not None:
+            return self._user_with(scram.user, scram.credential, scram.finish(token))
         if self._mechanism == "PLAIN":
             return await self._plain(*read_plain(token), context)
         assert self._settings.tokens is not None, "a listener with OAUTHBEARER has keys"
@@ -245,7 +279,7 @@ class Login:
         except LoginFailed as failure:
             raise _BadToken(failure.cause) from None
         check_acting(acting, user)
-        return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, ends * 1000 - wall_ns() / 1e6))))
+        return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, ends * 1000 - self._state.wall))))
 
     async def _plain(self, name: str, password: bytes, context: WaitingRequest) -> _Proven:
         static = self._settings.users.get(name)
