@@ -49,8 +49,8 @@ def run_bugs(arguments: argparse.Namespace) -> int:
         as_json([_as_row(found) for found in hunts])
     elif len(hunts) > 1:
         table(
-            ("BUG", "ROW", "WHAT IT WAS", "HISTORY", "FOUND BY", "SEEDS"),
-            [(h.bug.name, h.bug.row or "", h.bug.what, h.bug.history, _by(h), _seeds(h)) for h in hunts],
+            ("BUG", "WHAT IT WAS", "HISTORY", "FOUND BY", "SEEDS"),
+            [(h.bug.name, h.bug.what, h.bug.history, _by(h), _seeds(h)) for h in hunts],
         )
         seeds = [hunt.runs for hunt in hunts if hunt.found and not hunt.bug.rare]
         directed = sum(hunt.found and hunt.bug.rare for hunt in hunts)

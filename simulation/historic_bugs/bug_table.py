@@ -26,7 +26,7 @@ class Bug(msgspec.Struct, frozen=True):
     """A bug that can be put back into the code."""
 
     name: str
-    row: int  # the number of the bug in an external list of historic bugs; 0: it is not in the list
+    row: int  # means nothing here; `--json` has this key since the first release
     history: str  # the project and issue where the bug was first found
     what: str
     invariants: tuple[str, ...]  # the invariants that the bug may violate
