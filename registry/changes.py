@@ -164,6 +164,8 @@ class Changes:
         elif len(versions) == len(subjects.versions(subject)):
             changes += [(Key("CONFIG", subject), None), (Key("MODE", subject), None)]
         await self._log.write(changes)
+        if permanent:
+            self._lookup.parsed.forget({one.schema for one in versions if not subjects.with_content(one.content)})
         for version in versions:
             self._on_change("deleted", subject, version.version, version.id)
 

@@ -127,6 +127,14 @@ class ParsedSchemas:
                 return found
         return []
 
+    def forget(self, texts: set[str]) -> None:
+        """Free the schemas that were stored with these texts, in whatever form they were sent."""
+        for key, (entry, size) in list(self._cache.items()):
+            assert entry.schema is not None, "only valid schemas are remembered"
+            if not texts.isdisjoint((key[1], entry.schema.text, *entry.forms.values())):
+                del self._cache[key]
+                self._size -= size
+
     async def _parse(self, subjects: Subjects, content: Content) -> tuple[_Entry, Schema]:
         kind, text, references = content
         key = (kind, text, sources_of(subjects, references))

@@ -1,8 +1,10 @@
 """Requests that overlap, with a topic in memory and a parser that the test can hold."""
 
 import asyncio
+import gc
 import json
 import threading
+import weakref
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
@@ -267,3 +269,27 @@ def test_a_schema_is_refused_if_it_would_be_served_too_large_to_be_sent(registry
         assert await registry.register("s", schema.replace("p" * 400, "p"), schemaType="PROTOBUF") == 1
 
     run(registry, test)
+
+
+@pytest.mark.parametrize("query", ["", "?normalize=true"])
+def test_a_parsed_schema_is_freed_with_the_last_subject_that_has_it(registry, monkeypatch, query):
+    parsed = weakref.WeakValueDictionary()
+
+    def parse(*arguments):
+        return parsed.setdefault(object(), registry.parser(*arguments))
+
+    async def test():
+        for subject in "ab":
+            assert await registry.register(subject, '{"fields": [], "name": "n.R", "type": "record"}', query) == 1
+        for subject in "ab":
+            assert parsed
+            for how in ("", "?permanent=true"):
+                assert await registry.call("DELETE", f"/subjects/{subject}{how}") == [1]
+        await until(lambda: not parsed)
+
+    monkeypatch.setattr(formats, "parse", parse)
+    gc.disable()
+    try:
+        run(registry, test)
+    finally:
+        gc.enable()
