@@ -677,6 +677,7 @@ class Broker(Actor):
             self.replica_manager.checkpoint_some(ctx.disk)
             self._unsynced.update(dict.fromkeys(self.replica_manager.flush_lazy(ctx)))
         for replica in self._reviews.next()[0]:
+            replica.log.tail.expire(ctx.now)
             if replica.damaged:
                 if replica.partition in self.image.partitions and self._serving:
                     self.roles.take(replica.partition, ctx)

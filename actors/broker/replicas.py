@@ -288,8 +288,7 @@ class Replicas:
         replica = self.open.pop(partition, None)
         if replica is None:
             return
-        replica.log.tail.clear()
-        replica.log.indexes.clear()
+        replica.close()
         key = _key(replica)
         gone = retired_name(directory_of(*key), DELETED, ctx.random)
         if ctx.disk.list(replica.log.directory):
@@ -307,6 +306,7 @@ class Replicas:
     def quarantine(self, partition: Partition, ctx: Context) -> str:
         """Close a replica that was found damaged, and set its log aside."""
         replica = self.open.pop(partition)
+        replica.close()
         self._forget(_key(replica))
         return self.set_aside(replica.log.directory, ctx)
 

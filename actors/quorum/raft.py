@@ -294,6 +294,8 @@ class Raft:
             case CheckpointTimer():
                 if self._following is None or self._following.truncating is None:
                     self._records.checkpoint(ctx.disk)
+                if self.log is not None:
+                    self.log.tail.expire(ctx.now)
                 ctx.set_timer(CheckpointTimer(), 1000)
             case _:
                 return False

@@ -250,8 +250,10 @@ class Replica:
         self.leader, self.leader_epoch = state.leader, state.leader_epoch
 
     def close(self) -> None:
-        """Stop using this replica."""
+        """Stop using this replica. Neither its role nor the budget of the caches keeps anything of it in memory."""
         self._leave()
+        self.log.tail.clear()
+        self.log.indexes.clear()
 
     def _leave(self) -> None:
         self._hw = self.hw

@@ -137,6 +137,9 @@ class Unsynced:
 
     def forget(self, path: str) -> None:
         """Forget the path and everything below it after a deletion."""
+        if path in self._adopted:  # a directory; the caches would keep its paths until they are full
+            checked.cache_clear()
+            ancestors.cache_clear()
         for known in self._tree.pop(path):
             for paths in (self.files, self.directories, self.lazy_files, self.lazy_directories):
                 paths.pop(known, None)

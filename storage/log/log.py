@@ -27,6 +27,7 @@ checkpoint, and the CRC.
 
 from __future__ import annotations
 
+import weakref
 from bisect import bisect_left
 from collections import deque
 
@@ -90,17 +91,18 @@ class Log(SegmentChain):
         self, disk: Disk, directory: str, topic_id: bytes, settings: LogSettings, recovered: Recovered
     ) -> None:
         super().__init__(disk, directory, settings, recovered)
-        self._reader = LogReader(self)
-        self._snapshots = ProducerSnapshots(self, self._reader, recovered)
-        self._swapper = SegmentSwapper(self)
-        self._trimmer = Trimmer(self, self._snapshots, self._swapper, clean=recovered.clean)
+        chain: SegmentChain = weakref.proxy(self)  # without a reference cycle, a deleted log is freed at once
+        self._reader = LogReader(chain)
+        self._snapshots = ProducerSnapshots(chain, self._reader, recovered)
+        self._swapper = SegmentSwapper(chain)
+        self._trimmer = Trimmer(chain, self._snapshots, self._swapper, clean=recovered.clean)
 
         # These methods are those of the parts, so that no call lies in between.
         self.read = self._reader.read
         self.batches_from = self._reader.batches_from
         self.offset_for_time = self._reader.offset_for_time
         self.newest = self._reader.newest
-        self.locate = Locator(self, self._reader).locate
+        self.locate = Locator(chain, self._reader).locate
         self.replace_group = self._swapper.replace_group
         self.advance_start = self._trimmer.advance_start
         self.date_segments = self._trimmer.date_segments

@@ -10,6 +10,11 @@ from .cache_budget import CacheBudget
 BATCH_OVERHEAD = 280
 """The memory that a cached batch needs beside its bytes: a view of them, two offsets, and places in three lists."""
 
+KEPT_MS = 30_000
+"""A batch stays at least this long, and at most twice as long. A log with rare, small batches would otherwise fill its
+cache for hours with records that every reader has got long ago.
+"""
+
 
 class TailCache:
     """The last batches of a log, up to a number of bytes. When the cache is full, it drops the older half. It
@@ -19,6 +24,8 @@ class TailCache:
     def __init__(self, max_bytes: int) -> None:
         self.max_bytes = max_bytes
         self.budget = CacheBudget()  # the owner of several logs replaces it while the cache is empty
+        self._expires_at = 0  # when the batches below `_old_end` are dropped
+        self._old_end = 0
         self.clear()
 
     def clear(self) -> None:
@@ -66,8 +73,15 @@ class TailCache:
             return self._batches[first], self._lasts[first] + 1
         return b"".join(self._batches[first:number]), self._lasts[number - 1] + 1 if number > first else offset
 
+    def expire(self, now_ms: int) -> None:
+        """Drop the batches that have been here for `KEPT_MS`. The owner of the log calls this regularly."""
+        if self._bases and now_ms >= self._expires_at:
+            old_end, self._old_end, self._expires_at = self._old_end, self._lasts[-1] + 1, now_ms + KEPT_MS
+            if self._bases[0] < old_end:
+                self.forget_below(old_end)
+
     def forget_below(self, offset: int) -> None:
-        """Drop the batches that begin below `offset`, because a cleaned segment has replaced them on disk."""
+        """Drop the batches that begin below `offset`: they are old, or a cleaned segment has replaced them on disk."""
         gone = bisect_left(self._bases, offset)
         self._bytes -= sum(map(len, self._batches[:gone]))
         del self._bases[:gone], self._lasts[:gone], self._batches[:gone]

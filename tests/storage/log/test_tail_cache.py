@@ -5,7 +5,7 @@ import tracemalloc
 import pytest
 
 from barnabas.storage.log.cache_budget import CacheBudget
-from barnabas.storage.log.tail_cache import TailCache
+from barnabas.storage.log.tail_cache import KEPT_MS, TailCache
 
 
 @pytest.mark.parametrize("batch", [bytes, bytearray, memoryview])
@@ -21,3 +21,15 @@ def test_small_batches_stay_within_the_budget(batch):
     finally:
         tracemalloc.stop()
     assert budget.max_bytes / 3 < used < budget.max_bytes * 1.05
+
+
+def test_a_log_with_rare_batches_caches_only_those_of_the_last_two_periods():
+    cache, step = TailCache(1 << 20), KEPT_MS // 10
+    for offset in range(100):
+        cache.add(offset, offset, b"batch")
+        cache.expire(offset * step)
+        assert cache.covers(max(0, offset - 9))
+        assert not cache.covers(offset - 20)
+    for now in (110 * step, 120 * step):
+        cache.expire(now)
+    assert cache.budget.bytes == 0
