@@ -197,7 +197,8 @@ def _how(code: int) -> str:
     if code == 0:
         return ""
     if code < 0:
-        return f"killed by {signal.Signals(-code).name}"
+        names = {each.value: each.name for each in signal.Signals}  # most real-time signals have no name
+        return f"killed by {names.get(-code, f'signal {-code}')}"
     return f"exit code {code}"
 
 

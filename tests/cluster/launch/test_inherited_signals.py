@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.cluster.directory.process_registry import kill, living
+from barnabas.cluster.launch.fork_server import _how
 from support.real_clusters import Home, eventually, home
 
 
@@ -75,3 +76,7 @@ def test_a_cluster_under_nohup_outlives_its_terminal(place: Home) -> None:
         launcher.send_signal(signal.SIGINT)
         launcher.communicate(timeout=30)
     assert launcher.returncode == 0
+
+
+def test_a_death_by_a_signal_without_a_name_is_told_with_its_number() -> None:
+    assert [_how(-signal.SIGKILL), _how(-37)] == ["killed by SIGKILL", "killed by signal 37"]
