@@ -19,6 +19,8 @@ WAIT_MS = 100
 MAX_WAITING = 1000
 """How many requests may wait. Further ones are answered with UNKNOWN_LEADER_EPOCH at once."""
 
+MAX_WAITING_BYTES = 32 << 20  # of the batches in these requests; a larger request may wait alone
+
 Request = Produce | Consume | FindOffsets | FindEpochEnds
 
 
@@ -33,12 +35,17 @@ class AwaitingMetadata:
 
     def __init__(self) -> None:
         self._requests: dict[int, tuple[Address, Request]] = {}
+        self._bytes = 0
         self._last_timer_id = 0
 
     def defer_if_newer(self, sender: Address, request: Request, image: MetadataImage, ctx: Context) -> bool:
         """Delay a request if it names a newer leader epoch than the image has. Return True if it waits now."""
         if len(self._requests) >= MAX_WAITING or not any(_newer(image, *asked) for asked in asked_for(request)):
             return False
+        size = _batch_bytes(request)
+        if size and self._bytes and self._bytes + size > MAX_WAITING_BYTES:
+            return False
+        self._bytes += size
         self._last_timer_id += 1
         self._requests[self._last_timer_id] = (sender, request)
         ctx.set_timer(MetadataWaitTimer(self._last_timer_id), WAIT_MS)
@@ -54,8 +61,13 @@ class AwaitingMetadata:
             delayed = self._requests.pop(each, None)
             if delayed is not None:
                 ctx.cancel_timer(MetadataWaitTimer(each))
+                self._bytes -= _batch_bytes(delayed[1])
                 taken.append(delayed)
         return taken
+
+
+def _batch_bytes(request: Request) -> int:
+    return sum(len(batch.batch) for batch in request.batches) if isinstance(request, Produce) else 0
 
 
 def _newer(image: MetadataImage, partition: Partition, epoch: int) -> bool:

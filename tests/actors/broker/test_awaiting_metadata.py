@@ -10,6 +10,7 @@ from barnabas.actors.messages.envelope import Partition
 from barnabas.actors.messages.produce import Produce, ProduceBatch
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.records import BrokerRegistered, PartitionCreated, TopicCreated
+from support.limits import at_limit
 from support.logs import P0
 from support.recording import Recording
 
@@ -78,3 +79,19 @@ def test_only_so_many_wait() -> None:
     for _ in range(awaiting_metadata.MAX_WAITING):
         assert waiting.defer_if_newer(ASKER, consume(1), image(), ctx)
     assert not waiting.defer_if_newer(ASKER, consume(1), image(), ctx)
+
+
+@at_limit("awaiting_metadata.MAX_WAITING_BYTES")
+def test_only_so_many_bytes_wait_and_a_larger_request_waits_alone() -> None:
+    ctx, waiting, most = Recording(), AwaitingMetadata(), awaiting_metadata.MAX_WAITING_BYTES
+
+    def waits(*sizes: int) -> bool:
+        batches = [ProduceBatch(P0, 1, Payload(bytes(size))) for size in sizes]
+        return waiting.defer_if_newer(ASKER, Produce(1, 1, 1, batches), image(), ctx)
+
+    assert [waits(most // 4, most // 4), waits(most // 2), waits(1)] == [True, True, False]
+    waiting.drain(1, ctx)
+    assert [waits(most // 2 + 1), waits(most // 2)] == [False, True]
+    waiting.drain(None, ctx)
+    assert [waits(most + 1), waits(1)] == [True, False]
+    assert waiting.defer_if_newer(ASKER, consume(1), image(), ctx)
