@@ -7,119 +7,55 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import closing
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
+from ..client.errors import BarnabasError, NoBrokers
+from ..cluster.config.held_ports import HeldPorts
+from ..cluster.config.listeners import open_port_warning
+from ..cluster.config.settings import FIRST_USER, ClusterConfig
 from ..cluster.config.shipped import CONFIGS
-from . import upgrade
+from ..cluster.directory.discovery import existing, find
+from ..cluster.directory.layout import ClusterRefused, FormattedCluster, read_formatted
+from ..cluster.directory.own_secrets import own_access
+from ..cluster.directory.process_registry import failure_of, forget, living
+from ..cluster.directory.registry_status import read_registry_status
+from ..cluster.directory.secret_files import SecretFiles
+from ..cluster.directory.stored_voters import voter_advice
+from ..cluster.workloads.status import read_statuses
+from .common import kafka_ports
 from .common.arguments import (
-    DATA,
-    Commands,
-    add_cluster,
-    add_data,
-    add_json,
     admin_of,
     data_of,
     elsewhere,
     given_data,
     running,
 )
-from .common.cluster_options import add_cluster_options, is_shipped, named_config, with_options
+from .common.cluster_options import is_shipped, named_config, with_options
 from .common.daemon import detach, fork_supervisor, outlive_the_reader
 from .common.ending_signals import interrupt_on_ending_signals
 from .common.few_replicas import few_replicas, possible_replicas, some
+from .common.kafka_ports import port_of, with_protocol
 from .common.majority import broker_state, lost_since, warn_if_lost
+from .common.output import as_json, counted, say, table
 
 if TYPE_CHECKING:
     from ..client import Admin
-    from ..cluster.config.held_ports import HeldPorts
-    from ..cluster.config.settings import ClusterConfig
-    from ..cluster.directory.layout import FormattedCluster
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.startup import Started
 
 SELDOM = 5.0  # seconds between two lines about a start that takes long
 
 
-def register(commands: Commands) -> None:
-    up = commands.add_parser(
-        "up",
-        help="start a cluster (default: three brokers that are controllers too)",
-        examples="""
-            barnabas up                            three brokers in ./barnabas-data; Ctrl-C stops them
-            barnabas up --detach                   the same in the background
-            barnabas up --kafka 9092 --brokers 1   one broker, for Kafka clients at 127.0.0.1:9092
-            barnabas up --topic orders:6           with a topic of six partitions
-            barnabas up --secure                   with encryption, logins and ACLs
-            barnabas up --registry-port 8081       with a schema registry at http://127.0.0.1:8081
-            barnabas up five-brokers --chaos       a cluster file that comes with Barnabas, with all faults allowed
-            barnabas up --example > cluster.toml   a cluster file to begin with
-            barnabas up cluster.toml --data /tmp/test
-        """,
-        notes="Without CONFIG a cluster is started again with the configuration that is stored in its data directory,\n"
-        "which includes --brokers, --kafka, --registry, --metrics, --secure and --chaos of earlier starts.\n"
-        f"\nThe cluster files that come with Barnabas are in this folder:\n  {CONFIGS}",
-    )
-    up.add_argument(
-        "config", nargs="?", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas"
-    )
-    up.add_argument("--detach", "-d", action="store_true", help="return when the cluster is ready, and keep it running")
-    up.add_argument("--data", metavar="DIR", help=f"where the cluster keeps its data (default: {DATA})")
-    add_cluster_options(up)
-    up.add_argument("--example", action="store_true", help="print a cluster file that explains every option, and end")
-    up.set_defaults(run=run_up)
-
-    down = commands.add_parser(
-        "down",
-        help="stop the cluster",
-        examples="""
-            barnabas down
-            barnabas down --data /tmp/test
-        """,
-    )
-    add_data(down)
-    down.set_defaults(run=run_down)
-
-    ps = commands.add_parser(
-        "ps",
-        help="list the processes of the cluster",
-        examples="""
-            barnabas ps
-            barnabas ps --json
-        """,
-    )
-    add_data(ps)
-    add_json(ps)
-    ps.set_defaults(run=run_ps)
-
-    verbs = commands.add_group("cluster", help="describe or upgrade the cluster")
-    describe = verbs.add_parser(
-        "describe",
-        help="show the brokers, the active controller and the number of topics",
-        examples="""
-            barnabas cluster describe
-            barnabas cluster describe --bootstrap 127.0.0.1:23741 --json
-        """,
-        notes="The exit code is 1 if the cluster has no majority of its controllers.",
-    )
-    add_cluster(describe)
-    add_json(describe)
-    describe.set_defaults(run=run_describe)
-    upgrade.register(verbs)
-
-
 def run_up(arguments: argparse.Namespace) -> int:
-    from ..cluster.config.held_ports import HeldPorts
-
     with closing(HeldPorts()) as ports:
         return _up(arguments, ports)
 
 
 def _up(arguments: argparse.Namespace, ports: "HeldPorts") -> int:
-    from ..cluster.config.listeners import open_port_warning
-    from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.launch.supervisor import choosing_ports, stop
-    from .common import kafka_ports
-    from .common.output import say
 
     if arguments.example:
         print((CONFIGS / "three-brokers.toml").read_text("utf-8"), end="")
@@ -175,9 +111,6 @@ def _up(arguments: argparse.Namespace, ports: "HeldPorts") -> int:
 
 
 def _print_security(formatted: "FormattedCluster") -> None:
-    from ..cluster.config.settings import FIRST_USER
-    from ..cluster.directory.secret_files import SecretFiles
-
     print(f"secure: the first password of the user {FIRST_USER} is in {SecretFiles(formatted.directory).password}")
     print(f"for native clients: `barnabas access export {FIRST_USER}` writes an access file", flush=True)
 
@@ -186,7 +119,6 @@ def _create_topics(formatted: "FormattedCluster") -> None:
     if not formatted.config.topics and not formatted.config.cluster.secure:
         return
     from ..cluster.launch.start_topics import create_in_a_child, has_work
-    from .common.output import say
 
     if not has_work(formatted):
         return
@@ -199,10 +131,6 @@ def _create_topics(formatted: "FormattedCluster") -> None:
 
 def _chosen_config(arguments: argparse.Namespace) -> "ClusterConfig":
     """Return the configuration in CONFIG, else that of the cluster in the data directory, else a new one."""
-    from msgspec.structs import replace
-
-    from ..cluster.directory.layout import ClusterRefused, read_formatted
-
     stored = read_formatted(data_of(arguments)) if arguments.config is None else None
     if stored is None:
         config = named_config(arguments)
@@ -221,10 +149,6 @@ def _chosen_config(arguments: argparse.Namespace) -> "ClusterConfig":
 
 def _refuse_takeover(name: str, config: "ClusterConfig") -> None:
     """An example that comes with Barnabas must not write to the topics of another cluster, or change their configs."""
-    from pathlib import Path
-
-    from ..cluster.directory.layout import ClusterRefused, read_formatted
-
     stored = read_formatted(Path(config.cluster.data))
     if stored is None or stored.config.cluster.name == config.cluster.name:
         return
@@ -241,11 +165,9 @@ def _start(
     """Start the cluster. Return it with its launcher and the state of its nodes. If this raises an exception, no
     process is left.
     """
-    from ..cluster.directory.process_registry import forget
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.startup import start
     from ..cluster.launch.supervisor import prepare, start_links
-    from .common.output import counted
 
     ports.close()  # those of an attempt that has failed
     formatted = prepare(config, opening=opening, held=ports)
@@ -317,7 +239,6 @@ def _say(sentence: str) -> None:
 
 
 def run_down(arguments: argparse.Namespace) -> int:
-    from ..cluster.directory.discovery import find
     from ..cluster.launch.supervisor import stop
 
     formatted = find(data_of(arguments))
@@ -329,14 +250,6 @@ def run_down(arguments: argparse.Namespace) -> int:
 
 
 def run_ps(arguments: argparse.Namespace) -> int:
-    from ..cluster.directory.discovery import existing
-    from ..cluster.directory.process_registry import failure_of, living
-    from ..cluster.directory.registry_status import read_registry_status
-    from ..cluster.directory.stored_voters import voter_advice
-    from ..cluster.workloads.status import read_statuses
-    from .common.kafka_ports import port_of, with_protocol
-    from .common.output import as_json, table
-
     formatted = existing(data_of(arguments))
     alive = {process.node: process for process in living(formatted.directory)}
     workloads, registry = read_statuses(formatted), read_registry_status(formatted)
@@ -346,7 +259,6 @@ def run_ps(arguments: argparse.Namespace) -> int:
     full: set[int] = set()
     if asked:
         from ..client import Admin
-        from ..cluster.directory.own_secrets import own_access
 
         with Admin([node.address for node in asked], access=own_access(formatted)) as admin:
             full = _full(admin, [node.id for node in asked])
@@ -406,8 +318,6 @@ def run_ps(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json, table
-
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=10.0)
         lost = warn_if_lost(description)
@@ -475,8 +385,6 @@ def _full(admin: "Admin", brokers: list[int]) -> set[int]:
     """Return the brokers that refuse writes because their disks are full. A broker that does not answer soon is not
     asked again.
     """
-    from ..client.errors import BarnabasError, NoBrokers
-
     full = set()
     for broker in brokers:
         try:

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from .common.arguments import Commands, Parser
+from .main import parser
 
 TOPICS = "barnabas topic list 2>/dev/null"
 NODES = "barnabas ps 2>/dev/null | sed 1d | cut -d' ' -f1"
@@ -53,23 +54,7 @@ class CommandPlace(NamedTuple):
     value: Value  # the possible arguments
 
 
-def register(commands: Commands) -> None:
-    completion = commands.add_parser(
-        "completion",
-        help="print a script with which a shell completes commands, options and topics",
-        examples="""
-            eval "$(barnabas completion bash)"     in ~/.bashrc
-            eval "$(barnabas completion zsh)"      in ~/.zshrc, below compinit
-            barnabas completion fish | source      in ~/.config/fish/config.fish
-        """,
-    )
-    completion.add_argument("shell", metavar="SHELL", choices=tuple(SHELLS), help=" or ".join(SHELLS))
-    completion.set_defaults(run=run_completion)
-
-
 def run_completion(arguments: argparse.Namespace) -> int:
-    from .main import parser
-
     print(SHELLS[arguments.shell](list(places(parser()))))
     return 0
 

@@ -7,50 +7,29 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, WrongUsage, add_data, data_of
+from msgspec.structs import replace
+
+from ..cluster.config.addresses import parse_address
+from ..cluster.config.settings import ClusterConfig, ClusterOptions
+from ..cluster.directory.secret_files import SecretFiles
+from ..cluster.directory.securing import check_switch, make_secrets
+from ..transport.endpoints import EVERY_INTERFACE
+from .common.arguments import WrongUsage, data_of
 from .common.ending_signals import interrupt_on_ending_signals
-from .common.log_format import add_log_format, json_log
+from .common.kafka_ports import with_protocol
+from .common.log_format import json_log
 from .common.output import say
 from .nodes import run_in_foreground
+from .parsers.container import METRICS
 
 if TYPE_CHECKING:
     from ..cluster.launch.kafka_environment import Service
-
-METRICS = "BARNABAS_METRICS"
-
-
-def register(commands: Commands) -> None:
-    container = commands.add_parser(
-        "container",
-        help="run one broker that KAFKA_ variables configure, as Kafka's images do",
-        examples="""
-            barnabas container --data /var/lib/barnabas
-            barnabas container --make-secrets --data keys     once, for a secure cluster
-        """,
-        notes="It reads the variables of the images of Apache, Confluent, Bitnami and Wurstmeister, such as\n"
-        "KAFKA_LISTENERS or KAFKA_CFG_LOG_DIRS, and names those without an effect. By default it listens\n"
-        "at port 9092 of all interfaces, without authentication; the usual variables turn on TLS and SASL.\n"
-        "With several KAFKA_CONTROLLER_QUORUM_VOTERS, the containers form one cluster.\n"
-        "With SCHEMA_REGISTRY_LISTENERS or SCHEMA_REGISTRY_HOST_NAME, a schema registry runs beside the broker.",
-    )
-    add_data(container)
-    container.add_argument(
-        "--metrics",
-        metavar="[HOST:]PORT",
-        help=f"serve metrics and health checks; without a host at all interfaces (default: ${METRICS})",
-    )
-    container.add_argument(
-        "--make-secrets", action="store_true", help="create DATA/secrets, for $BARNABAS_SECRETS of all nodes, and end"
-    )
-    add_log_format(container)
-    container.set_defaults(run=run_container)
 
 
 def run_container(arguments: argparse.Namespace) -> int:
     from ..cluster.launch.companion import companion
     from ..cluster.launch.container_data import container_service, install_secrets, mounted_volume, prepare_broker
     from ..cluster.launch.registry_environment import read_registry
-    from .common.kafka_ports import with_protocol
 
     if arguments.make_secrets:
         return _make_secrets(data_of(arguments))
@@ -93,10 +72,6 @@ def run_container(arguments: argparse.Namespace) -> int:
 
 
 def _make_secrets(data: Path) -> int:
-    from ..cluster.config.settings import ClusterConfig, ClusterOptions
-    from ..cluster.directory.secret_files import SecretFiles
-    from ..cluster.directory.securing import check_switch, make_secrets
-
     config = ClusterConfig((), ClusterOptions(data=str(data), secure=True))
     check_switch(config, opening=False)
     make_secrets(config)
@@ -105,11 +80,6 @@ def _make_secrets(data: Path) -> int:
 
 
 def _with_metrics(service: "Service", given: str | None) -> "Service":
-    from msgspec.structs import replace
-
-    from ..cluster.config.addresses import parse_address
-    from ..transport.endpoints import EVERY_INTERFACE
-
     if not given:
         return service
     at = parse_address(f"{EVERY_INTERFACE}:{given}" if given.isdecimal() else given)

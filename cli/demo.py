@@ -6,36 +6,23 @@ records. It always stops its processes and deletes its data.
 """
 
 import argparse
+import csv
+import gzip
+import io
 import threading
 import time
 from collections.abc import Sequence
+from importlib.resources import files
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, positive
 from .common.ending_signals import interrupt_on_ending_signals
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # these imports are slow, so they follow the first line of output
     from ..bench.delivery_audit import AuditedFlow, DeliveryVerdict
     from ..cluster import Cluster
 
 TOPIC = "flights"
 PARTITIONS = 6
-FLIGHTS = 20_000
-RATE = 4_000  # per second, so that sending takes 5 s and can be interrupted by a kill
-
-
-def register(commands: Commands) -> None:
-    demo = commands.add_parser(
-        "demo",
-        help="see a real cluster survive the loss of a broker, in under a minute",
-        examples="""
-            barnabas demo
-            barnabas demo --flights 100000 --rate 20000
-        """,
-    )
-    demo.add_argument("--flights", type=positive, default=FLIGHTS, metavar="N", help=f"default: {FLIGHTS}")
-    demo.add_argument("--rate", type=positive, default=RATE, metavar="N", help=f"flights a second (default: {RATE})")
-    demo.set_defaults(run=run_demo)
 
 
 class Flight(tuple[bytes, bytes]):
@@ -46,11 +33,6 @@ class Flight(tuple[bytes, bytes]):
 
 def flights(count: int) -> list[Flight]:
     """Return the first flights of the data set, in the order of departure."""
-    import csv
-    import gzip
-    import io
-    from importlib.resources import files
-
     packed = files("barnabas.cli").joinpath("data", "flights.csv.gz").read_bytes()
     rows = csv.reader(io.StringIO(gzip.decompress(packed).decode()))
     tail = next(rows).index("tailnum")

@@ -2,44 +2,16 @@
 
 import argparse
 import sys
-from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, WrongUsage, add_cluster, admin_of, seconds
+from ..actors.errors import ErrorCode
+from ..actors.messages.admin import LogDescription, PartitionOutcome
+from ..actors.messages.describe_cluster import Described, PartitionDescription
+from ..actors.messages.envelope import Partition, TopicId
+from ..client import Admin
+from ..client.errors import Refused, UnknownTopic
+from .common.arguments import WrongUsage, admin_of
+from .common.output import say
 from .common.partition_arguments import Place, name, place
-
-if TYPE_CHECKING:
-    from ..actors.messages.admin import LogDescription, PartitionOutcome
-    from ..actors.messages.describe_cluster import Described, PartitionDescription
-    from ..actors.messages.envelope import TopicId
-    from ..client import Admin
-
-
-def register(commands: Commands) -> None:
-    elect = commands.add_parser(
-        "elect-leaders",
-        help="elect preferred leaders, or make a replica leader that may lack records",
-        examples="""
-            barnabas elect-leaders                          all whose preferred leader is in sync and does not lead
-            barnabas elect-leaders orders:0 orders:1
-            barnabas elect-leaders orders:0 --unclean       show which records would be lost
-            barnabas elect-leaders orders:0 --unclean --yes
-        """,
-        notes="An unclean election is for partitions without a leader whose complete replicas will never return: "
-        "records that only those had are lost. The replica with the longest log is chosen.",
-    )
-    elect.add_argument(
-        "partitions",
-        nargs="*",
-        metavar="TOPIC:PARTITION",
-        help="the partitions (default: all; with --unclean you must name them)",
-    )
-    elect.add_argument(
-        "--unclean", action="store_true", help="make a running replica the leader, even if it lacks records"
-    )
-    elect.add_argument("--yes", action="store_true", help="with --unclean: do it, instead of only showing the loss")
-    add_cluster(elect)
-    elect.add_argument("--timeout", type=seconds, default=30.0, metavar="SECONDS", help="default: 30")
-    elect.set_defaults(run=run_elect)
 
 
 def run_elect(arguments: argparse.Namespace) -> int:
@@ -66,9 +38,6 @@ def _not_preferred(description: "Described") -> int:
 
 
 def _print_outcomes(outcomes: "list[PartitionOutcome]", what: str, unchanged: str) -> int:
-    from ..actors.errors import ErrorCode
-    from .common.output import say
-
     refused = [one for one in outcomes if one.error not in (ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED)]
     for one in refused:
         say(one.reason)
@@ -82,8 +51,6 @@ def _print_outcomes(outcomes: "list[PartitionOutcome]", what: str, unchanged: st
 
 def _unclean(admin: "Admin", chosen: list[Place], arguments: argparse.Namespace) -> int:
     """Print what each unclean election would lose. With --yes also elect."""
-    from ..client.errors import Refused
-
     description = admin.describe_cluster(timeout=arguments.timeout)
     leaders: dict[Place, int] = {}
     for of in chosen:
@@ -106,8 +73,6 @@ def _unclean(admin: "Admin", chosen: list[Place], arguments: argparse.Namespace)
 
 
 def _found(description: "Described", of: Place) -> "tuple[TopicId, PartitionDescription]":
-    from ..client.errors import UnknownTopic
-
     for topic in description.topics:
         if topic.name == of[0] and of[1] < len(topic.partitions):
             return topic.id, topic.partitions[of[1]]
@@ -118,8 +83,6 @@ def _logs(
     admin: "Admin", description: "Described", topic_id: "TopicId", part: "PartitionDescription", timeout: float
 ) -> "dict[int, LogDescription]":
     """Return the state of the partition's log on each replica that is up."""
-    from ..actors.messages.envelope import Partition
-
     up = {broker.broker for broker in description.brokers if not broker.fenced}
     found = {}
     for broker in part.replicas:

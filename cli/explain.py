@@ -3,52 +3,24 @@
 import argparse
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, add_cluster, add_json, data_of, watching_access_of, whole
+import msgspec
+
+from ..actors.clients.observer import EndpointsKnown, EventsReported, NodeDied
+from ..client.access import Access
+from ..cluster.directory.discovery import existing
+from ..cluster.directory.event_file import RecordedEvent, Tails, decoded
+from ..cluster.event_summary import EventSummary, concerning, summarize
+from .common.arguments import data_of, elsewhere, watching_access_of
 from .common.partition_arguments import name, place
 from .common.polling import pause
-from .common.time_arguments import moment
-
-if TYPE_CHECKING:
-    from ..client.access import Access
-    from ..cluster.directory.event_file import RecordedEvent
-    from ..cluster.event_summary import EventSummary
 
 QUIET_MS = 250  # print a sentence when no related event came for this long
 LONGEST_MS = 1_500  # or when the first of its events has waited for this long
 HISTORY_S = 5.0  # limit for the answers of all nodes on other machines
 
 
-def register(commands: Commands) -> None:
-    explain = commands.add_parser(
-        "explain",
-        help="summarize what happened in the cluster, and why",
-        examples="""
-            barnabas explain --since 10m                 the last ten minutes
-            barnabas explain --follow                    continue with new events, until Ctrl-C
-            barnabas explain --partition orders:0        one partition, and the brokers that it depends on
-            barnabas explain --bootstrap HOST:PORT       a cluster on another machine
-        """,
-        notes="`barnabas events` shows every single event.",
-    )
-    explain.add_argument("--follow", "-f", action="store_true", help="continue with new events, until Ctrl-C")
-    explain.add_argument(
-        "--since",
-        type=moment,
-        metavar="WHEN",
-        help="only events since then: 30s, 10m, 2h or 1d ago, or 2026-03-01T12:00:00Z",
-    )
-    explain.add_argument("--partition", metavar="TOPIC:PARTITION", help="only events about this partition")
-    explain.add_argument("--node", type=whole, metavar="N", help="only events about this node")
-    add_json(explain)
-    add_cluster(explain)
-    explain.set_defaults(run=run_explain)
-
-
 def run_explain(arguments: argparse.Namespace) -> int:
-    from ..cluster.event_summary import concerning, summarize
-
     partition = None if arguments.partition is None else name(place(arguments.partition))
     earliest: int = arguments.since or 0
     with _source(arguments) as source:
@@ -75,8 +47,6 @@ def _follow(
     as_json: bool,
 ) -> None:
     """Print new events. Related events arrive within moments, so a sentence waits until no more come."""
-    from ..cluster.event_summary import summarize
-
     held: list[RecordedEvent] = []
     while True:
         held = sorted(held + wanted(following()), key=lambda event: event.ms)
@@ -88,8 +58,6 @@ def _follow(
 
 def _show(story: "Sequence[EventSummary]", *, as_json: bool) -> None:
     if as_json:
-        import msgspec
-
         for passage in story:
             told = {
                 "time": passage.first.time,
@@ -114,9 +82,6 @@ class _Files:
     """Reads the event files of nodes on this machine."""
 
     def __init__(self, arguments: argparse.Namespace) -> None:
-        from ..cluster.directory.discovery import existing
-        from ..cluster.directory.event_file import Tails
-
         config = existing(data_of(arguments)).config
         self._tails = Tails({node.id: config.data_of(node) for node in config.nodes})
 
@@ -153,9 +118,6 @@ class _Wire:
         return sorted(found, key=lambda event: event.ms)
 
     def next(self) -> "list[RecordedEvent]":
-        from ..actors.clients.observer import EndpointsKnown, EventsReported, NodeDied
-        from ..cluster.directory.event_file import decoded
-
         found: list[RecordedEvent] = []
         for fact in self._observer.facts(0.1):
             match fact:
@@ -178,6 +140,4 @@ class _Wire:
 
 
 def _source(arguments: argparse.Namespace) -> "_Files | _Wire":
-    from .common.arguments import elsewhere
-
     return _Wire(watching_access_of(arguments)) if elsewhere(arguments) else _Files(arguments)

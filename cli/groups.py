@@ -5,106 +5,21 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, seconds
+from ..client import Admin
+from ..client.group_admin import GroupLag, total_lag
+from .common.arguments import WrongUsage, admin_of
+from .common.output import as_json, table
 from .common.time_arguments import EXPECTED, moment
 from .transactions import open_in
 
 if TYPE_CHECKING:
     from ..actors.messages.group_admin import GroupDescription, MemberDescription
-    from ..client import Admin
-    from ..client.group_admin import GroupLag
     from ..client.internals.positions import Where
-
-KINDS = ("consumer", "classic")
-
-
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("group", help="list, describe, reset and delete consumer groups")
-
-    listing = verbs.add_parser(
-        "list",
-        help="list groups",
-        examples="""
-            barnabas group list
-            barnabas group list --state Stable --json
-        """,
-    )
-    listing.add_argument(
-        "--state",
-        action="append",
-        default=[],
-        metavar="STATE",
-        help="only groups in this state: Stable, Empty, ...; may be repeated",
-    )
-    listing.add_argument(
-        "--kind", action="append", default=[], choices=KINDS, help="only groups of this protocol; may be repeated"
-    )
-    add_json(listing)
-    listing.set_defaults(run=run_list)
-
-    describe = verbs.add_parser(
-        "describe",
-        help="show the members of groups, their partitions and their lag",
-        examples="""
-            barnabas group describe billing
-            barnabas group describe               all groups
-            barnabas group describe billing --json
-        """,
-    )
-    describe.add_argument("groups", nargs="*", metavar="GROUP", help="default: all")
-    add_json(describe)
-    describe.set_defaults(run=run_describe)
-
-    reset = verbs.add_parser(
-        "reset",
-        help="change the committed offsets of a group without members",
-        examples="""
-            barnabas group reset billing --to earliest                 read everything again
-            barnabas group reset billing --to latest --topic orders    only new records, of one topic
-            barnabas group reset billing --to 2h                       the records of the last two hours
-            barnabas group reset billing --to 2026-03-01T12:00:00Z
-            barnabas group reset billing --topic orders:3 --to 1042    one partition
-            barnabas group reset billing --to earliest --dry-run       only show the changes
-        """,
-    )
-    reset.add_argument("group", metavar="GROUP", help="name of the group")
-    reset.add_argument(
-        "--to", required=True, metavar="WHERE", help="earliest, latest, an offset, a time ago (2h), or a date and time"
-    )
-    reset.add_argument(
-        "--topic",
-        action="append",
-        metavar="TOPIC[:PARTITION]",
-        help="may be repeated (default: all partitions with committed offsets)",
-    )
-    reset.add_argument("--dry-run", action="store_true", help="change nothing")
-    add_json(reset)
-    reset.set_defaults(run=run_reset)
-
-    delete = verbs.add_parser(
-        "delete",
-        help="delete a group without members, or some of its offsets",
-        examples="""
-            barnabas group delete billing
-            barnabas group delete billing --topic orders       only its offsets in this topic
-        """,
-    )
-    delete.add_argument("group", metavar="GROUP", help="name of the group")
-    delete.add_argument(
-        "--topic", action="append", metavar="TOPIC[:PARTITION]", help="only offsets of this topic; may be repeated"
-    )
-    delete.set_defaults(run=run_delete)
-
-    for verb in (listing, describe, reset, delete):
-        add_cluster(verb)
-        verb.add_argument("--timeout", type=seconds, default=15.0, metavar="SECONDS", help="default: 15")
 
 
 def run_list(arguments: argparse.Namespace) -> int:
     with admin_of(arguments) as admin:
         found = admin.list_groups(arguments.state, arguments.kind, timeout=arguments.timeout)
-    from .common.output import as_json, table
-
     if arguments.json:
         as_json([{"group": one.group, "kind": one.kind, "state": one.state} for one in found])
     elif found:
@@ -115,8 +30,6 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json
-
     with admin_of(arguments) as admin:
         names = arguments.groups or [one.group for one in admin.list_groups(timeout=arguments.timeout)]
         found = [
@@ -142,8 +55,6 @@ def run_describe(arguments: argparse.Namespace) -> int:
 
 def run_reset(arguments: argparse.Namespace) -> int:
     to = _where(arguments.to)
-    from .common.output import as_json, table
-
     with admin_of(arguments) as admin:
         places = _places(admin, arguments.topic, arguments.timeout) if arguments.topic else None
         before = admin.group_offsets(arguments.group, timeout=arguments.timeout)
@@ -206,8 +117,6 @@ def _places(admin: "Admin", topics: Sequence[str], timeout: float) -> list[tuple
 
 
 def _show(description: "GroupDescription", rows: "Sequence[GroupLag]") -> None:
-    from .common.output import table
-
     members = len(description.members)
     many = "no members" if members == 0 else "one member" if members == 1 else f"{members} members"
     classic = sum(member.classic for member in description.members)
@@ -250,8 +159,6 @@ def _show(description: "GroupDescription", rows: "Sequence[GroupLag]") -> None:
 
 
 def _behind(rows: "Sequence[GroupLag]") -> str:
-    from ..client.group_admin import total_lag
-
     lag = total_lag(rows)
     if lag is None:
         return "lag -"
@@ -287,8 +194,6 @@ def _labels(members: "Sequence[MemberDescription]") -> dict[str, str]:
 
 
 def _plain(description: "GroupDescription", rows: "Sequence[GroupLag]") -> dict[str, object]:
-    from ..client.group_admin import total_lag
-
     return {
         "group": description.group,
         "kind": description.kind,

@@ -2,13 +2,13 @@
 
 import argparse
 import time
-from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, data_of, elsewhere, seconds, whole
-
-if TYPE_CHECKING:
-    from ..actors.messages.describe_cluster import Described, PartitionDescription, TopicDescription
-    from ..client import Admin
+from ..actors.messages.describe_cluster import Described, PartitionDescription, TopicDescription
+from ..client import Admin
+from ..client.errors import BarnabasError, NotAuthorized, OperationTimeout
+from .common.arguments import WrongUsage, admin_of, data_of, elsewhere
+from .common.majority import lost_since
+from .common.output import as_json, counted
 
 PAUSE_S = 0.1
 
@@ -17,31 +17,8 @@ class Unhealthy(Exception):
     """The text is the reason."""
 
 
-def register(commands: Commands) -> None:
-    health = commands.add_parser(
-        "health",
-        help="say in one line whether the cluster can take writes",
-        examples="""
-            barnabas health
-            barnabas health --wait 60                until it can, for a script that has just started it
-            barnabas health --node 2 --wait 60       until node 2 is ready; it needs `metrics`
-        """,
-        notes="The exit code is 0 only if the controllers have a majority, and every partition has a leader that\n"
-        "serves, and enough replicas in sync whose disks have room and flush. Each broker flushes once for this.\n"
-        "No Kafka listener may have an expired certificate.",
-    )
-    add_cluster(health)
-    health.add_argument("--node", type=whole, metavar="N", help="ask only whether this node is ready")
-    health.add_argument("--wait", type=seconds, default=0.0, metavar="SECONDS", help="ask again so long until it is")
-    health.add_argument("--timeout", type=seconds, default=2.0, metavar="SECONDS", help="of each request (default: 2)")
-    add_json(health)
-    health.set_defaults(run=run_health)
-
-
 def run_health(arguments: argparse.Namespace) -> int:
-    from ..client.errors import BarnabasError
     from ..cluster.directory.layout import ClusterRefused
-    from .common.output import as_json
 
     if arguments.node is not None and elsewhere(arguments):
         raise WrongUsage("--node finds the node by its data directory: give --data, or ask /health/ready at its port")
@@ -94,8 +71,6 @@ def _of_node(arguments: argparse.Namespace) -> str:
 
 
 def _of_cluster(arguments: argparse.Namespace) -> str:
-    from .common.output import counted
-
     with admin_of(arguments) as admin:
         cluster = admin.describe_cluster(timeout=arguments.timeout)
         _check_metadata(cluster)
@@ -115,8 +90,6 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
 
 
 def _check_metadata(cluster: "Described") -> None:
-    from .common.majority import lost_since
-
     if since := lost_since(cluster):
         raise Unhealthy(f"the controllers have had no majority since {since}")
     if all(broker.fenced for broker in cluster.brokers):
@@ -142,8 +115,6 @@ def _check_metadata(cluster: "Described") -> None:
 
 def _check_first_topic(admin: "Admin", cluster: "Described", unusable: dict[int, str], timeout: float) -> None:
     """Without topics, a cluster takes writes if a topic with the defaults could be created, and would take them."""
-    from ..client.errors import NotAuthorized
-
     able = sum(not each.fenced and each.broker not in unusable for each in cluster.brokers)
     try:
         defaults = {each.name: each.value for each in admin.describe_broker_configs(timeout=timeout)}
@@ -207,8 +178,6 @@ def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> dict[i
     Without a majority the metadata shows the past, and brokers notice that only after some seconds. So each broker
     that counts as serving must answer, and each leader must prove its lease.
     """
-    from ..client.errors import NotAuthorized, OperationTimeout
-
     led = {each.leader: (topic.name, each.index) for topic in cluster.topics for each in topic.partitions}
     unusable = {}
     for broker in (each.broker for each in cluster.brokers if not each.fenced):
@@ -229,8 +198,6 @@ def _ask_brokers(admin: "Admin", cluster: "Described", timeout: float) -> dict[i
 
 
 def _flushes(admin: "Admin", broker: int, timeout: float) -> bool:
-    from ..client.errors import OperationTimeout
-
     try:
         return admin.probe_disk(broker, timeout=timeout)
     except OperationTimeout:

@@ -1,7 +1,7 @@
 """The command `barnabas`: its parser, and its handling of errors.
 
-Each family of commands has a file with a function `register(commands)`. Commands import what they need when they run,
-so that the first output comes quickly. Exit codes: 1 for a refusal, which is one sentence; 2 for wrong usage; 70 for a
+Each family of commands has its options in `parsers/`. Its code is imported when one of its commands runs, so that the
+first output comes quickly. Exit codes: 1 for a refusal, which is one sentence; 2 for wrong usage; 70 for a
 bug in Barnabas; 130 after Ctrl-C; 141 when the reader of the output has gone. Tracebacks appear only with
 BARNABAS_TRACEBACK.
 """
@@ -31,9 +31,8 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 
 _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "transactions", "schemas",
-    "delete_records", "security", "access", "brokers", "controllers.command", "reassign", "elections", "events",
-    "health", "explain", "trace", "dashboard", "chaos.command", "verify", "simulate.command", "demo", "learn", "bench",
-    "completion",
+    "delete_records", "users", "acls", "quotas", "access", "brokers", "controllers", "reassign", "elections", "events",
+    "health", "explain", "trace", "dashboard", "chaos", "verify", "simulate", "demo", "learn", "bench", "completion",
 )  # fmt: skip
 _HEADINGS = {
     "start here": ("demo", "up", "run", "down", "learn"),
@@ -122,7 +121,7 @@ def parser(command: str = "") -> "Parser":
     commands = top.add_subparsers(metavar="COMMAND", required=True, title="commands")
     assert isinstance(commands, Commands), "argparse returns our subclass"
     for family in [_OF_SCRIPTS[command]] if command in _OF_SCRIPTS else _FAMILIES:
-        import_module(f".{family}", __package__).register(commands)
+        import_module(f".parsers.{family}", __package__).register(commands)
     if command not in _OF_SCRIPTS:
         top.list_under(commands, _HEADINGS)
     return top

@@ -3,93 +3,36 @@
 import argparse
 import os
 import signal
+import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..cluster.config.shipped import CONFIGS
-from .common.arguments import Commands, WrongUsage, add_data, data_of, whole
-from .common.log_format import add_log_format, json_log
+from ..cluster.config.settings import ClusterConfig, NodeConfig
+from ..cluster.directory.discovery import existing
+from ..cluster.directory.layout import ClusterRefused, FormattedCluster, local_node
+from ..cluster.directory.process_registry import (
+    STOP_PATIENCE,
+    NodeProcess,
+    forget,
+    forget_myself,
+    kill,
+    living,
+    record,
+    supervisor_of,
+    terminate,
+)
+from ..cluster.directory.secret_files import SecretFiles
+from ..cluster.directory.stored_voters import voter_advice
+from ..cluster.launch.child_interpreter import Command, python_module
+from .common.arguments import WrongUsage, data_of
+from .common.log_format import json_log
 
 if TYPE_CHECKING:
-    from ..cluster.config.settings import ClusterConfig, NodeConfig
-    from ..cluster.directory.layout import FormattedCluster
-    from ..cluster.directory.process_registry import NodeProcess
-    from ..cluster.launch.child_interpreter import Command
     from ..cluster.monitoring.json_log import JsonLog
     from ..cluster.node.reports import NodeReport
 
 
-def register(commands: Commands) -> None:
-    kill = commands.add_parser(
-        "kill",
-        help="kill one node, or send it another signal",
-        examples="""
-            barnabas kill 2                  kill -9: the others continue without it
-            barnabas kill 2 --signal STOP    pause it; --signal CONT continues it
-            barnabas kill 2 --signal TERM    it hands over its partitions, and ends
-            barnabas restart 2               start it again
-        """,
-    )
-    kill.add_argument("node", type=whole, metavar="NODE", help="id of the node")
-    kill.add_argument("--signal", type=named_signal, default=signal.SIGKILL, metavar="NAME", help="default: KILL")
-    add_data(kill)
-    kill.set_defaults(run=run_kill)
-
-    restart = commands.add_parser(
-        "restart",
-        help="restart one node, or start it if it does not run",
-        examples="""
-            barnabas restart 2
-        """,
-        notes="The node keeps its port and its data. A running node hands over its partitions first.",
-    )
-    restart.add_argument("node", type=whole, metavar="NODE", help="id of the node")
-    add_data(restart)
-    restart.set_defaults(run=run_restart)
-
-    node = commands.add_parser(
-        "node",
-        help="run one node in the foreground (systemd, containers, other machines)",
-        description="Run one node in the foreground. Its data directory must have been formatted, by `barnabas up` or, "
-        "once, with --format, which ends when it is done.",
-        examples="""
-            barnabas node cluster.toml --id 1 --format --cluster-id new    once, on the first machine: prints the id
-            barnabas node cluster.toml --id 2 --format --cluster-id 1gyIBP17QhqQijxZNMlgGg    once, on each other one
-            barnabas node cluster.toml --id 2                              each time
-        """,
-        notes=f"A unit for systemd and a Containerfile are in this folder:\n  {CONFIGS / 'examples'}",
-    )
-    node.add_argument("config", metavar="CONFIG", help="the cluster file, the same on every machine")
-    node.add_argument("--id", type=whole, required=True, metavar="N", help="id of the node in the cluster file")
-    node.add_argument("--data", metavar="DIR", help="data directory (default: as in the cluster file)")
-    node.add_argument("--format", action="store_true", help="create the node's data directory, and end")
-    node.add_argument("--cluster-id", metavar="ID", help="with --format: the same id for all nodes; `new` creates one")
-    node.add_argument("--join", action="store_true", help="with --format: the cluster has run before")
-    node.add_argument(
-        "--make-secrets",
-        action="store_true",
-        help="create DATA/secrets, which all machines of a secure cluster copy, and end",
-    )
-    node.add_argument("--no-secure", action="store_true", help="open a cluster that was secure to everybody")
-    add_log_format(node)
-    node.set_defaults(run=run_node)
-
-
-def named_signal(text: str) -> signal.Signals:
-    """Parse the name of a signal: KILL, kill or SIGKILL."""
-    name = text.upper()
-    try:
-        return signal.Signals[name if name.startswith("SIG") else f"SIG{name}"]
-    except KeyError:
-        raise argparse.ArgumentTypeError(
-            f"{text!r} is not a signal, expected a name such as KILL, TERM, STOP or CONT"
-        ) from None
-
-
 def run_kill(arguments: argparse.Namespace) -> int:
-    from ..cluster.directory.layout import ClusterRefused
-    from ..cluster.directory.process_registry import kill
-
     formatted, node, process = _one(arguments)
     if process is None:
         raise ClusterRefused(
@@ -108,8 +51,6 @@ def run_kill(arguments: argparse.Namespace) -> int:
 def run_restart(arguments: argparse.Namespace) -> int:
     formatted, node, process = _one(arguments)
     from ..cluster.directory.formatting import check_directory, identity_in, refuse_if_in_use
-    from ..cluster.directory.process_registry import STOP_PATIENCE, forget, supervisor_of, terminate
-    from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.launch.fork_server import ForkServer
     from ..cluster.launch.restart_policy import await_restart
     from ..cluster.launch.startup import await_process
@@ -138,17 +79,11 @@ def run_restart(arguments: argparse.Namespace) -> int:
 
 def restart_command(directory: Path, node: int) -> "Command":
     """Return the command that starts a node from a program with threads or sockets, which must not fork one itself."""
-    from ..cluster.launch.child_interpreter import python_module
-
     return python_module("cli.main", "restart", str(node), "--data", str(directory))
 
 
 def restart_in_a_child(directory: Path, node: int) -> None:
     """Run `restart_command`, and wait for it. Raises ClusterRefused."""
-    import subprocess
-
-    from ..cluster.directory.layout import ClusterRefused
-
     command = restart_command(directory, node)
     done = subprocess.run(**command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode:
@@ -158,7 +93,6 @@ def restart_in_a_child(directory: Path, node: int) -> None:
 def run_node(arguments: argparse.Namespace) -> int:
     from ..cluster.config.loading import load
     from ..cluster.directory.formatting import new_id
-    from ..cluster.directory.stored_voters import voter_advice
     from ..cluster.launch.standalone_node import format_node, formatted_node, refuse_late_founder
 
     if arguments.format != (arguments.cluster_id is not None):
@@ -189,7 +123,6 @@ def run_node(arguments: argparse.Namespace) -> int:
 
 
 def _make_secrets(config: "ClusterConfig") -> None:
-    from ..cluster.directory.secret_files import SecretFiles
     from ..cluster.directory.securing import check_switch, make_secrets
 
     if not config.cluster.secure:
@@ -204,7 +137,6 @@ def run_in_foreground(
     formatted: "FormattedCluster", node_id: int, users: dict[str, str] | None = None, log: "JsonLog | None" = None
 ) -> int:
     """Run a node in this process, and return its exit code. `users` get these passwords when it serves."""
-    from ..cluster.directory.process_registry import forget_myself, record
     from ..cluster.launch.start_topics import creating_topics
     from ..cluster.node import process as node_process
 
@@ -231,10 +163,6 @@ class _Foreground:
 
 def _one(arguments: argparse.Namespace) -> "tuple[FormattedCluster, NodeConfig, NodeProcess | None]":
     """Return the node with this id, and its process if it runs."""
-    from ..cluster.directory.discovery import existing
-    from ..cluster.directory.layout import local_node
-    from ..cluster.directory.process_registry import living
-
     formatted = existing(data_of(arguments))
     node = local_node(formatted, arguments.node)
     return formatted, node, next((found for found in living(formatted.directory) if found.node == node.id), None)

@@ -1,152 +1,22 @@
 """`reassign plan|execute|replicate|show|cancel|throttle`: partitions move to other brokers."""
 
 import argparse
-from typing import TYPE_CHECKING
 
-from ..cluster.config.units import BYTES, amount
-from .common.arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of, positive, seconds, whole
+from ..actors.messages.describe_cluster import Described
+from ..actors.metadata.broker_configs import MOVE_RATE
+from ..client import Admin
+from ..client.errors import UnknownTopic
+from ..client.reassignment_plans import Plan, effect_of, plan_of, replication_plan
+from .common.arguments import WrongUsage, admin_of
 from .common.few_replicas import MIN_INSYNC, few_replicas, possible_replicas, some
+from .common.majority import warn_if_lost
+from .common.output import as_json, counted, numbers, say, table
 from .common.partition_arguments import Place, as_file, name, place, target, targets_in
 from .common.reassignment_progress import await_moves, moves, size
-
-if TYPE_CHECKING:
-    from ..actors.messages.describe_cluster import Described
-    from ..client import Admin
-    from ..client.reassignment_plans import Plan
-
-
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("reassign", help="move partitions to other brokers, and watch them move")
-
-    plan = verbs.add_parser(
-        "plan",
-        help="show what would move, and change nothing",
-        examples="""
-            barnabas reassign plan                         spread replicas evenly over all brokers
-            barnabas reassign plan --brokers 2,3,4         move everything to these brokers
-            barnabas reassign plan --json > plan.json      a file to check, and to execute later
-        """,
-    )
-    add_choice(plan)
-    add_json(plan)
-    plan.set_defaults(run=run_plan)
-
-    execute = verbs.add_parser(
-        "execute",
-        help="move partitions, and wait until the moves are complete",
-        examples="""
-            barnabas reassign execute                                  the plan that `reassign plan` shows now
-            barnabas reassign execute plan.json --throttle 20MB        at most 20 MB per second to each broker
-            barnabas reassign execute --partition orders:0=4,2,3       one partition, broker 4 is preferred leader
-        """,
-        notes="You may interrupt this command: moves that have started continue. Run it again for the rest.",
-    )
-    execute.add_argument("file", nargs="?", metavar="PLAN", help="a plan from `plan --json` (default: a new plan)")
-    add_choice(execute)
-    execute.add_argument(
-        "--partition",
-        action="append",
-        default=[],
-        metavar="TOPIC:N=BROKER,...",
-        help="move this partition to these brokers; may be repeated",
-    )
-    execute.set_defaults(run=run_execute)
-
-    replicate = verbs.add_parser(
-        "replicate",
-        help="give topics more replicas, after the cluster has grown",
-        examples="""
-            barnabas reassign replicate                          all topics, internal ones too
-            barnabas reassign replicate --topic orders --to 5
-        """,
-        notes="It never removes a replica, and you may interrupt and repeat it. Without --topic it leaves out each\n"
-        "topic that has a min.insync.replicas of its own, and so many replicas.",
-    )
-    replicate.add_argument("--topic", action="append", metavar="TOPIC", help="only this topic; may be repeated")
-    replicate.add_argument(
-        "--to", type=positive, metavar="N", help="replicas of each partition (default: 3, or all brokers that serve)"
-    )
-    replicate.add_argument("--dry-run", action="store_true", help="show what would be copied, and change nothing")
-    replicate.set_defaults(run=run_replicate)
-
-    for verb in (execute, replicate):
-        verb.add_argument(
-            "--throttle", type=rate, metavar="RATE", help="limit in bytes per second to each broker: 20MB"
-        )
-        verb.add_argument(
-            "--no-wait", action="store_true", help="return when the moves have started; a --throttle stays set"
-        )
-
-    show = verbs.add_parser(
-        "show",
-        help="show which partitions move, and their progress",
-        examples="""
-            barnabas reassign show
-            barnabas reassign show --json
-        """,
-    )
-    add_json(show)
-    show.set_defaults(run=run_show)
-
-    cancel = verbs.add_parser(
-        "cancel",
-        help="cancel moves: the partitions stay on their old brokers",
-        examples="""
-            barnabas reassign cancel                  all partitions that move
-            barnabas reassign cancel orders:0
-        """,
-    )
-    cancel.add_argument(
-        "partitions", nargs="*", metavar="TOPIC:PARTITION", help="the partitions (default: all that move)"
-    )
-    cancel.set_defaults(run=run_cancel)
-
-    throttle = verbs.add_parser(
-        "throttle",
-        help="limit how fast partitions move",
-        examples="""
-            barnabas reassign throttle 20MB           bytes per second, to each broker
-            barnabas reassign throttle off
-        """,
-        notes="The limit applies only to replicas that move, until they are in sync.",
-    )
-    throttle.add_argument("rate", metavar="RATE", help="bytes per second, with kB, MB or GB; or off")
-    throttle.set_defaults(run=run_throttle)
-
-    for verb in (plan, execute, replicate, show, cancel, throttle):
-        add_cluster(verb)
-        verb.add_argument(
-            "--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of one request; default: 30"
-        )
-
-
-def add_choice(parser: Parser) -> None:
-    """Add the options that choose the partitions and brokers of a plan."""
-    parser.add_argument(
-        "--brokers", type=brokers, metavar="N,N,...", help="the brokers that get all replicas (default: all brokers)"
-    )
-    parser.add_argument(
-        "--topic", action="append", metavar="TOPIC", help="only this topic; may be repeated (default: all topics)"
-    )
-
-
-def brokers(text: str) -> list[int]:
-    """Parse ids of brokers: `1,2,3`."""
-    return [whole(word) for word in text.split(",")]
-
-
-def rate(text: str) -> int:
-    """Parse a number of bytes per second: `20MB`."""
-    given = text.lower().removesuffix("/s")
-    count = amount(f"{given}b" if given.isdigit() else given, BYTES)
-    if not count:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a rate, expected a number of bytes such as 500kB or 20MB")
-    return count
+from .parsers.reassign import rate
 
 
 def run_plan(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json
-
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=arguments.timeout)
     plan = _planned(description, arguments)
@@ -161,9 +31,6 @@ def run_plan(arguments: argparse.Namespace) -> int:
 
 
 def _show_plan(description: "Described", plan: "Plan") -> None:
-    from ..client.reassignment_plans import effect_of
-    from .common.output import numbers, table
-
     now = {(topic.name, part.index): part for topic in description.topics for part in topic.partitions}
     table(
         ("PARTITION", "FROM", "TO", "COPIED TO"),
@@ -185,15 +52,11 @@ def _show_plan(description: "Described", plan: "Plan") -> None:
 
 
 def _planned(description: "Described", arguments: argparse.Namespace) -> "Plan":
-    from ..client.reassignment_plans import plan_of
-
     _check_topics(description, arguments)
     return plan_of(description, arguments.brokers, arguments.topic)
 
 
 def _check_topics(description: "Described", arguments: argparse.Namespace) -> None:
-    from ..client.errors import UnknownTopic
-
     known = {topic.name for topic in description.topics}
     for topic in arguments.topic or ():
         if topic not in known:
@@ -220,10 +83,6 @@ def run_execute(arguments: argparse.Namespace) -> int:
 
 
 def run_replicate(arguments: argparse.Namespace) -> int:
-    from ..client.reassignment_plans import replication_plan
-    from .common.majority import warn_if_lost
-    from .common.output import counted
-
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=arguments.timeout)
         if warn_if_lost(description):
@@ -261,8 +120,6 @@ def _advise_on_min_insync(description: "Described", topics: set[str], count: int
 
 
 def _carried_out(admin: "Admin", plan: "Plan", arguments: argparse.Namespace) -> int:
-    from .common.output import say
-
     if arguments.throttle is not None:
         _throttle(admin, arguments.throttle, arguments.timeout)
     refused = admin.reassign(plan, timeout=arguments.timeout)
@@ -293,8 +150,6 @@ def _left(description: "Described", of: set[Place]) -> list[Place]:
 
 
 def run_show(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json, numbers, table
-
     with admin_of(arguments) as admin:
         description = admin.describe_cluster(timeout=arguments.timeout)
         found = moves(admin, description, arguments.timeout)
@@ -332,8 +187,6 @@ def run_show(arguments: argparse.Namespace) -> int:
 
 
 def run_cancel(arguments: argparse.Namespace) -> int:
-    from .common.output import say
-
     named = [place(text) for text in arguments.partitions]
     with admin_of(arguments) as admin:
         moving = [(one.topic, one.index) for one in admin.reassignments(timeout=arguments.timeout)]
@@ -366,8 +219,6 @@ def run_throttle(arguments: argparse.Namespace) -> int:
 
 
 def _throttle(admin: "Admin", wanted: int | None, timeout: float) -> None:
-    from ..actors.metadata.broker_configs import MOVE_RATE
-
     if wanted is None:
         admin.alter_broker_configs(delete=[MOVE_RATE], timeout=timeout)
     else:

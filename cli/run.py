@@ -3,34 +3,19 @@
 import argparse
 import os
 import signal
+import subprocess
 
-from .common.arguments import ACCESS, BOOTSTRAP, DATA_VARIABLE, Commands, WrongUsage
-from .common.cluster_options import add_cluster_options, named_config, with_options
+from ..cluster.config.settings import FIRST_USER
+from ..cluster.launch.fork_server import ENDING, default_signals
+from .common import kafka_ports
+from .common.arguments import ACCESS, BOOTSTRAP, DATA_VARIABLE, WrongUsage
+from .common.cluster_options import named_config, with_options
 from .common.ending_signals import interrupt_on_ending_signals
+from .common.output import say
 from .common.registry_options import REGISTRY
+from .parsers.run import SERVERS
 
-SERVERS = "KAFKA_BOOTSTRAP_SERVERS"
 NOT_EXECUTABLE, NOT_FOUND, SIGNALLED = 126, 127, 128  # the exit codes of shells
-
-
-def register(commands: Commands) -> None:
-    run = commands.add_parser(
-        "run",
-        help="run a command with a temporary cluster, and return its exit code",
-        examples="""
-            barnabas run -- npm test                                three brokers on free ports
-            barnabas run --brokers 1 --kafka 9092 -- go test ./...  one broker at 127.0.0.1:9092
-        """,
-        notes=f"The command finds the cluster in the variable {SERVERS}, and its registry in {REGISTRY}.\n"
-        f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.\n"
-        f"With --secure, {ACCESS} names an access file of the first user, and Kafka clients find their\n"
-        "settings in KAFKA_SECURITY_PROTOCOL, KAFKA_SSL_CA_LOCATION, KAFKA_SASL_MECHANISM,\n"
-        "KAFKA_SASL_USERNAME and KAFKA_SASL_PASSWORD_FILE.",
-    )
-    run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
-    add_cluster_options(run)
-    run.add_argument("words", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="the command and its arguments")
-    run.set_defaults(run=run_command)
 
 
 def run_command(arguments: argparse.Namespace) -> int:
@@ -40,8 +25,6 @@ def run_command(arguments: argparse.Namespace) -> int:
     config = with_options(named_config(arguments), arguments)
     from ..cluster.cluster import Cluster
     from ..cluster.config.overrides import in_one_directory
-    from ..cluster.launch.fork_server import default_signals
-    from .common import kafka_ports
 
     default_signals()
     interrupt_on_ending_signals()
@@ -52,7 +35,6 @@ def run_command(arguments: argparse.Namespace) -> int:
             places[REGISTRY] = cluster.registry
         if config.cluster.secure:
             from ..cluster.access_files import export_access
-            from ..cluster.config.settings import FIRST_USER
 
             path = cluster.directory / f"{FIRST_USER}.access"
             export_access(cluster.access, FIRST_USER, path)
@@ -63,11 +45,6 @@ def run_command(arguments: argparse.Namespace) -> int:
 
 def _call(words: list[str], environment: dict[str, str]) -> int:
     """Run the command to its end. It gets our signals, and keeps its cluster while it cleans up."""
-    import subprocess
-
-    from ..cluster.launch.fork_server import ENDING
-    from .common.output import say
-
     early: list[int] = []  # signals that arrive while the command starts
     command: subprocess.Popen[bytes] | None = None
 

@@ -2,88 +2,19 @@
 
 import argparse
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
-from . import topic_changes
-from .common.arguments import Commands, WrongUsage, add_cluster, add_json, admin_of, positive, seconds
+from msgspec.structs import replace
+
+from ..actors.messages.describe_cluster import TopicDescription
+from ..client.errors import TopicExists
+from .common.arguments import WrongUsage, admin_of
 from .common.configs import given
 from .common.majority import lost_since, warn_if_lost
-
-if TYPE_CHECKING:
-    from ..actors.messages.describe_cluster import TopicDescription
-    from .topic_sizes import Extent, Place
-
-_ABOUT_RATES = "SIZE is that of the leader's log. RECORDS/S is the mean of the last minute, by the records' timestamps."
-
-
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("topic", help="create, list, describe, alter and delete topics")
-
-    create = verbs.add_parser(
-        "create",
-        help="create topics",
-        examples="""
-            barnabas topic create orders --partitions 6
-            barnabas topic create orders payments --if-not-exists
-            barnabas topic create ledger --replication 3 --config min.insync.replicas=2 --config retention.ms=-1
-            barnabas topic create clicks --config durability=os     acknowledged: in the page cache, as in Kafka
-        """,
-    )
-    create.add_argument("topics", nargs="+", metavar="TOPIC", help="names of the topics")
-    create.add_argument("--if-not-exists", action="store_true", help="leave a topic that exists as it is, and go on")
-    create.add_argument("--partitions", type=positive, default=-1, metavar="N", help="default: that of the cluster")
-    create.add_argument("--replication", type=positive, default=-1, metavar="N", help="default: that of the cluster")
-    create.add_argument(
-        "--config", action="append", default=[], metavar="NAME=VALUE", help="min.insync.replicas=2, durability=os, ..."
-    )
-    create.set_defaults(run=run_create)
-
-    listing = verbs.add_parser(
-        "list",
-        help="list topics",
-        notes=_ABOUT_RATES,
-        examples="""
-            barnabas topic list
-            barnabas topic list --long       with partitions, offsets, sizes and rates
-            barnabas topic list --json
-        """,
-    )
-    listing.add_argument("--long", "-l", action="store_true", help="show a table with sizes and rates")
-    add_json(listing)
-    listing.set_defaults(run=run_list)
-
-    describe = verbs.add_parser(
-        "describe",
-        help="show leaders, replicas, offsets, sizes and configs of topics",
-        notes=_ABOUT_RATES,
-        examples="""
-            barnabas topic describe                  all topics
-            barnabas topic describe orders --json
-        """,
-    )
-    describe.add_argument("topics", nargs="*", metavar="TOPIC", help="default: all")
-    add_json(describe)
-    describe.set_defaults(run=run_describe)
-
-    delete = verbs.add_parser(
-        "delete",
-        help="delete a topic and all its records",
-        examples="""
-            barnabas topic delete orders
-        """,
-    )
-    delete.add_argument("topic", metavar="TOPIC", help="name of the topic")
-    delete.set_defaults(run=run_delete)
-
-    topic_changes.register(verbs)
-    for verb in (create, listing, describe, delete):
-        add_cluster(verb)
-        verb.add_argument("--timeout", type=seconds, default=15.0, metavar="SECONDS", help="default: 15")
+from .common.output import as_json, numbers, table, wrapped
+from .topic_sizes import Extent, Place, extents, rate_text, size_text, total
 
 
 def run_create(arguments: argparse.Namespace) -> int:
-    from ..client.errors import TopicExists
-
     first, *others = arguments.topics
     if not first.isdigit() and (number := next(filter(str.isdigit, others), None)):
         raise WrongUsage(f"`{number}` would be the name of a topic: did you mean --partitions {number}?")
@@ -102,8 +33,6 @@ def run_create(arguments: argparse.Namespace) -> int:
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json
-
     if arguments.long:
         return _list_long(arguments)
     with admin_of(arguments) as admin:
@@ -117,9 +46,6 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def _list_long(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json, table
-    from .topic_sizes import rate_text, size_text, total
-
     descriptions, _, extents = _described(arguments, None)
     rows = []
     for topic in descriptions:
@@ -137,8 +63,6 @@ def _list_long(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json
-
     descriptions, since, extents = _described(arguments, arguments.topics or None)
     if arguments.json:
         as_json([{**_plain(description, extents), "no_majority_since": since} for description in descriptions])
@@ -152,8 +76,6 @@ def _described(
     arguments: argparse.Namespace, names: list[str] | None
 ) -> "tuple[list[TopicDescription], str | None, Mapping[Place, Extent]]":
     """Return the topics, since when the cluster has no majority, and the logs of the partitions."""
-    from .topic_sizes import extents
-
     with admin_of(arguments) as admin:
         descriptions = admin.describe_topics(names, timeout=arguments.timeout)
         cluster = admin.describe_cluster(timeout=arguments.timeout)
@@ -174,8 +96,6 @@ def run_delete(arguments: argparse.Namespace) -> int:
 
 
 def _without_leaders(description: "TopicDescription") -> "TopicDescription":
-    from msgspec.structs import replace
-
     return replace(description, partitions=[replace(partition, leader=-1) for partition in description.partitions])
 
 
@@ -202,9 +122,6 @@ def _plain(description: "TopicDescription", extents: "Mapping[Place, Extent]") -
 
 
 def _show(description: "TopicDescription", extents: "Mapping[Place, Extent]") -> None:
-    from .common.output import numbers, table, wrapped
-    from .topic_sizes import rate_text, size_text
-
     durability = description.configs.get("durability", "?")
     meaning = {"fsync": "acknowledged records are on disk", "os": "acknowledged records are in the page cache"}.get(
         durability, ""

@@ -5,7 +5,10 @@ import time
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, add_cluster, add_json, admin_of, seconds
+from ..client.errors import BarnabasError
+from .common.arguments import admin_of
+from .common.output import as_json, table, wrapped
+from .common.partition_arguments import name
 
 if TYPE_CHECKING:
     from ..client import Admin, TransactionDetails, TransactionListing
@@ -13,59 +16,9 @@ if TYPE_CHECKING:
 OPEN = ("Ongoing", "PrepareCommit", "PrepareAbort")
 
 
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("transaction", help="list, describe and abort transactions")
-
-    listing = verbs.add_parser(
-        "list",
-        help="list transactional ids",
-        examples="""
-            barnabas transaction list
-            barnabas transaction list --state Ongoing --json
-        """,
-    )
-    listing.add_argument(
-        "--state",
-        action="append",
-        default=[],
-        metavar="STATE",
-        help="only ids in this state: Ongoing, CompleteCommit, ...; may be repeated",
-    )
-    add_json(listing)
-    listing.set_defaults(run=run_list)
-
-    describe = verbs.add_parser(
-        "describe",
-        help="show transactions with their partitions and groups",
-        examples="""
-            barnabas transaction describe billing-1
-            barnabas transaction describe                all open transactions
-        """,
-    )
-    describe.add_argument("ids", nargs="*", metavar="ID", help="transactional ids (default: those with an open one)")
-    add_json(describe)
-    describe.set_defaults(run=run_describe)
-
-    abort = verbs.add_parser(
-        "abort",
-        help="abort an open transaction, as its timeout would",
-        examples="""
-            barnabas transaction abort billing-1
-        """,
-    )
-    abort.add_argument("id", metavar="ID", help="the transactional id")
-    abort.set_defaults(run=run_abort)
-
-    for verb in (listing, describe, abort):
-        add_cluster(verb)
-        verb.add_argument("--timeout", type=seconds, default=15.0, metavar="SECONDS", help="default: 15")
-
-
 def run_list(arguments: argparse.Namespace) -> int:
     with admin_of(arguments) as admin:
         found = admin.list_transactions(arguments.state, timeout=arguments.timeout)
-    from .common.output import as_json, table
-
     if arguments.json:
         as_json([one._asdict() for one in found])
     elif found:
@@ -77,8 +30,6 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def run_describe(arguments: argparse.Namespace) -> int:
-    from .common.output import as_json
-
     with admin_of(arguments) as admin:
         found = [admin.describe_transaction(name, timeout=arguments.timeout) for name in arguments.ids]
         found = found or _open_transactions(admin, arguments.timeout)
@@ -101,8 +52,6 @@ def run_abort(arguments: argparse.Namespace) -> int:
 
 def open_in(admin: "Admin", partitions: Collection[tuple[str, int]], timeout: float) -> dict[tuple[str, int], str]:
     """Name the open transactions in each of these partitions, the oldest first, as far as this user may see them."""
-    from ..client.errors import BarnabasError
-
     try:
         found = _open_transactions(admin, timeout) if partitions else []
     except BarnabasError:  # the caller has its own result, also while a transaction coordinator is down
@@ -121,9 +70,6 @@ def _open_transactions(admin: "Admin", timeout: float) -> "list[TransactionDetai
 
 
 def _show(one: "TransactionDetails") -> None:
-    from .common.output import wrapped
-    from .common.partition_arguments import name
-
     age = f" for {_open_for(one)}" if one.state in OPEN else ""
     producer = f"producer {one.producer_id} in epoch {one.producer_epoch}"
     print(f"{_shown(one.transactional_id)}: {one.state}{age}, timeout {one.timeout_ms / 1000:g} s, {producer}")

@@ -5,10 +5,15 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from .common.arguments import Commands, WrongUsage, add_json
+from ..cluster.directory.layout import ClusterRefused, read_formatted
+from ..cluster.directory.process_registry import living
+from ..storage.checkpoint import HIGH_WATERMARKS, read_offsets
+from ..storage.disk.files import FileReader
+from ..storage.identity import IDENTITY
+from .common.arguments import WrongUsage
+from .common.output import as_json, counted
 
 if TYPE_CHECKING:
-    from ..storage.disk.files import FileReader
     from ..storage.verify import Finding
     from .repair_advice import Repair
 
@@ -16,30 +21,8 @@ _PARTITION = re.compile(r"(?P<topic>[A-Za-z0-9._-]+)-(?P<index>\d+)/")
 _METADATA = "metadata/__cluster_metadata-0"
 
 
-def register(commands: Commands) -> None:
-    verify = commands.add_parser(
-        "verify",
-        help="check the logs of a stopped cluster, and show how to repair them",
-        examples="""
-            barnabas verify barnabas-data             a whole cluster; also compares the replicas
-            barnabas verify barnabas-data/node-2      one node
-            barnabas verify barnabas-data --set-aside
-        """,
-    )
-    verify.add_argument("data", metavar="DATA", help="a cluster's data directory, or one node's")
-    verify.add_argument(
-        "--set-aside",
-        action="store_true",
-        help="rename damaged logs that are intact on another node; the next start copies them again",
-    )
-    add_json(verify)
-    verify.set_defaults(run=run_verify)
-
-
 def run_verify(arguments: argparse.Namespace) -> int:
     nodes, copies, findings = examine(Path(arguments.data))
-    from ..storage.identity import IDENTITY
-    from .common.output import as_json, counted
     from .repair_advice import repairs
 
     alone = Path(arguments.data, IDENTITY).is_file()
@@ -107,7 +90,6 @@ def examine(directory: Path) -> "tuple[list[str], dict[str, list[str]], list[tup
     Raises ClusterRefused if the cluster is running, or if there is none.
     """
     directories = _directories(directory)
-    from ..storage.disk.files import FileReader
     from ..storage.verify import verify_data_dir, verify_log
 
     nodes = {name: FileReader(path) for name, path in directories.items()}
@@ -125,10 +107,7 @@ def examine(directory: Path) -> "tuple[list[str], dict[str, list[str]], list[tup
 
 def _directories(directory: Path) -> dict[str, Path]:
     """Return the data directories and their names for the output."""
-    from ..cluster.directory.layout import ClusterRefused, read_formatted
-    from ..cluster.directory.process_registry import living
     from ..cluster.launch.supervisor import pids
-    from ..storage.identity import IDENTITY
 
     formatted = read_formatted(directory)
     if formatted is not None:
@@ -158,7 +137,6 @@ def _compare(nodes: "dict[str, FileReader]", directory: str, names: list[str]) -
     """Compare the replicas of a partition below the smallest high watermark that they know. There they must
     be equal.
     """
-    from ..storage.checkpoint import HIGH_WATERMARKS, read_offsets
     from ..storage.verify import compare_replicas
 
     match = _PARTITION.fullmatch(f"{directory}/")

@@ -2,86 +2,21 @@
 
 import argparse
 from contextlib import closing
-from typing import TYPE_CHECKING
 
-from ..common.arguments import Commands, add_cluster, add_data, add_json, admin_of, data_of, elsewhere, seconds, whole
-from .recovery import run_recover
-
-if TYPE_CHECKING:
-    from ...actors.messages.admin import QuorumDescribed
-    from ...client import Admin
-    from ...cluster.config.settings import NodeConfig
-    from ...cluster.directory.layout import FormattedCluster
-
-ELSEWHERE = (
-    "On another machine, first run `barnabas node CONFIG --id N --format --cluster-id ID --join`, and start the node.\n"
-    "You may repeat the command after an interruption."
-)
-
-
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("controller", help="list, add, remove and replace controllers")
-    listing = verbs.add_parser(
-        "list",
-        help="list the controllers that vote, and those that only observe",
-        examples="""
-            barnabas controller list
-            barnabas controller list --json
-        """,
-    )
-    listing.set_defaults(run=run_list)
-    add = verbs.add_parser(
-        "add",
-        help="let one more controller vote",
-        examples="""
-            barnabas controller add 4        broker 4 becomes a controller too, or a new node is both
-        """,
-        notes=f"In a cluster of `barnabas up`, the command starts or restarts the node if necessary.\n{ELSEWHERE}",
-    )
-    add.set_defaults(run=run_add)
-    remove = verbs.add_parser(
-        "remove",
-        help="take the vote from a controller",
-        examples="""
-            barnabas controller remove 4
-        """,
-        notes="A broker on the same node stays. A node of the data directory without a broker is stopped.",
-    )
-    remove.set_defaults(run=run_remove)
-    replace = verbs.add_parser(
-        "replace",
-        help="let a controller that has lost its disk vote with a new one",
-        examples="""
-            barnabas controller replace 2
-        """,
-        notes=f"In a cluster of `barnabas up`, the command starts the node with its empty directory.\n{ELSEWHERE}",
-    )
-    replace.set_defaults(run=run_replace)
-    for verb in (add, remove, replace):
-        verb.add_argument("controller", type=whole, metavar="N", help="id of the node")
-    for verb in (listing, add, remove, replace):
-        add_cluster(verb)
-        add_json(verb)
-        verb.add_argument("--timeout", type=seconds, default=30.0, metavar="SECONDS", help="of each step; default: 30")
-    recover = verbs.add_parser(
-        "recover",
-        help="go on with a minority of the controllers, and accept losses",
-        examples="""
-            barnabas controller recover            show what may be lost, and change nothing
-            barnabas controller recover --unsafe   make the controllers of this machine the only voters
-        """,
-        notes="Only for a majority that is lost for ever. Stop all nodes first. Without --unsafe the exit code is 1.",
-    )
-    recover.add_argument("--unsafe", action="store_true", help="do it")
-    add_data(recover)
-    add_json(recover)
-    recover.set_defaults(run=run_recover)
+from ...actors.messages.admin import QuorumDescribed
+from ...actors.messages.voters import RECENT_MS, AddVoter
+from ...client import Admin
+from ...client.internals.quorum_core import observer_in, voter_in
+from ...cluster.config.held_ports import HeldPorts
+from ...cluster.config.settings import NodeConfig
+from ...cluster.directory.discovery import existing
+from ...cluster.directory.layout import ClusterRefused, FormattedCluster
+from ...cluster.directory.process_registry import living
+from ..common.arguments import admin_of, data_of, elsewhere
+from ..common.output import as_json, table
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from ...client.internals.quorum_core import observer_in, voter_in
-    from ..common.output import as_json, table
-
     with admin_of(arguments) as admin:
         quorum = admin.describe_quorum(arguments.timeout)
     rows = _rows(quorum)
@@ -100,8 +35,6 @@ def run_list(arguments: argparse.Namespace) -> int:
 
 
 def _rows(quorum: "QuorumDescribed") -> list[dict[str, object]]:
-    from ...actors.messages.voters import RECENT_MS
-
     recently = max(voter.fetched_at for voter in quorum.voters) - RECENT_MS
     return [
         {
@@ -117,9 +50,6 @@ def _rows(quorum: "QuorumDescribed") -> list[dict[str, object]]:
 
 
 def run_add(arguments: argparse.Namespace) -> int:
-    from ...client.internals.quorum_core import observer_in, voter_in
-    from ...cluster.config.held_ports import HeldPorts
-    from ...cluster.directory.discovery import existing
     from ...cluster.launch.scaling import with_controller
 
     number: int = arguments.controller
@@ -141,15 +71,12 @@ def run_add(arguments: argparse.Namespace) -> int:
 
 
 def _refuse_foreign_broker(admin: "Admin", formatted: "FormattedCluster", number: int) -> None:
-    from ...cluster.directory.layout import ClusterRefused
-
     known = any(node.id == number for node in formatted.config.nodes)
     if not known and any(broker.broker == number for broker in admin.describe_cluster().brokers):
         raise ClusterRefused(f"broker {number} is on another machine: make it a controller there, and restart it.")
 
 
 def run_replace(arguments: argparse.Namespace) -> int:
-    from ...actors.messages.voters import AddVoter
     from ...cluster.launch.readiness import wait_until
     from ...cluster.launch.scaling import renewed
 
@@ -171,7 +98,6 @@ def run_replace(arguments: argparse.Namespace) -> int:
 
 
 def run_remove(arguments: argparse.Namespace) -> int:
-    from ...client.internals.quorum_core import voter_in
     from ...cluster.launch.scaling import without_controller
 
     number: int = arguments.controller
@@ -198,10 +124,6 @@ def _before_a_change(
 
     `awaits_level`: the level that `up` wants may be waiting for the very controller that the command starts.
     """
-    from ...actors.messages.voters import AddVoter
-    from ...cluster.directory.discovery import existing
-    from ...cluster.directory.layout import ClusterRefused
-
     quorum, level = admin.describe_quorum(arguments.timeout), admin.describe_cluster(arguments.timeout).level
     found = None if elsewhere(arguments) else existing(data_of(arguments))
     formatted = found if found is not None and found.here is None else None
@@ -212,7 +134,6 @@ def _before_a_change(
 
 
 def _start(formatted: "FormattedCluster", number: int, *, changed: bool) -> None:
-    from ...cluster.directory.process_registry import living
     from ..nodes import restart_in_a_child
 
     if changed or all(process.node != number for process in living(formatted.directory)):
@@ -220,8 +141,6 @@ def _start(formatted: "FormattedCluster", number: int, *, changed: bool) -> None
 
 
 def _done(arguments: argparse.Namespace, admin: "Admin", sentence: str) -> None:
-    from ..common.output import as_json
-
     quorum = admin.describe_quorum(arguments.timeout)
     if arguments.json:
         as_json(_rows(quorum))

@@ -3,16 +3,17 @@
 import argparse
 from typing import TYPE_CHECKING
 
+from ...actors.messages.voters import AddVoter
+from ...cluster.directory.discovery import existing
 from ..common.arguments import data_of
+from ..common.output import as_json
 
 if TYPE_CHECKING:
     from ...cluster.launch.quorum_recovery import RecoveryPlan
 
 
 def run_recover(arguments: argparse.Namespace) -> int:
-    from ...cluster.directory.discovery import existing
     from ...cluster.launch.quorum_recovery import plan_recovery, recover
-    from ..common.output import as_json
 
     formatted = existing(data_of(arguments))
     plan = plan_recovery(formatted)
@@ -43,8 +44,6 @@ def run_recover(arguments: argparse.Namespace) -> int:
 
 
 def _losses(plan: "RecoveryPlan") -> list[str]:
-    from ...actors.messages.voters import AddVoter
-
     lines = [
         f"controller {each.node.id} has the metadata up to epoch {each.image.controller_epoch}, offset {each.image.end}"
         for each in plan.survivors

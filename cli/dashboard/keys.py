@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from . import VIEWS
+from ..parsers.dashboard import VIEWS
 
 NO_NODE = -1
 BY_LETTER = {"p": "partitions", "b": "brokers", "g": "groups", "e": "events"}

@@ -10,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -18,6 +17,7 @@ from ...actors.clients.observer import Fact, MetricsReported, NodeDied
 from ...client.access import Bootstrap
 from ...client.observer import Observer
 from ...cluster.directory.event_file import Tails
+from ...cluster.directory.layout import FormattedCluster
 from ...cluster.directory.process_usage import ProcessUsages
 from ...cluster.directory.registry_status import read_registry_status
 from ...cluster.workloads.status import read_statuses
@@ -29,9 +29,6 @@ from .model import ClusterModel, NodeAddress
 from .screen import Screen
 from .terminal import Terminal
 from .view import render
-
-if TYPE_CHECKING:
-    from ...cluster.directory.layout import FormattedCluster
 
 FRAME_MS = 85  # minimum between two screens
 GATHER_MS = 15  # wait this long for further changes before drawing

@@ -8,14 +8,11 @@ rich writes the snapshots and translates styles for the terminal.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from rich.color import ColorSystem
+from rich.console import Console, ConsoleOptions, RenderResult
 from rich.segment import Segment
 from rich.style import Style
-
-if TYPE_CHECKING:
-    from rich.console import Console, ConsoleOptions, RenderResult
 
 Span = tuple[str, str]
 Line = tuple[Span, ...]

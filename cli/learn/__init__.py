@@ -1,39 +1,22 @@
 """`learn`: short lessons on a real cluster. Each lesson says what it will do, does it, and checks the result."""
 
 import argparse
+import sys
+import time
 
-from ..common.arguments import Commands, WrongUsage, add_json
-
-
-def register(commands: Commands) -> None:
-    learn = commands.add_parser(
-        "learn",
-        help="learn how a cluster works, in short lessons on a real one",
-        examples="""
-            barnabas learn               list the lessons
-            barnabas learn failover      one of them
-            barnabas learn all           one after the other, on one cluster
-        """,
-        notes="A lesson runs in a new cluster and deletes it afterwards. The exit code is 1 if a check fails.",
-    )
-    learn.add_argument("lesson", nargs="?", metavar="LESSON", help="name of a lesson, or all")
-    add_json(learn)
-    learn.set_defaults(run=run_learn)
+from ..common.arguments import WrongUsage
+from ..common.output import as_json, table
+from .lessons import LESSONS, find
+from .stage import LessonStage, lesson_cluster
 
 
 def run_learn(arguments: argparse.Namespace) -> int:
-    from .lessons import LESSONS, find
-
     if arguments.lesson is None:
-        return _list(as_json=arguments.json)
+        return _list(arguments)
     lessons = find(arguments.lesson)
     if not lessons:
         names = ", ".join(lesson.name for lesson in LESSONS)
         raise WrongUsage(f"there is no lesson `{arguments.lesson}`, expected all or one of: {names}")
-    import time
-
-    from .stage import LessonStage, lesson_cluster
-
     told: list[dict[str, object]] = []
     with lesson_cluster() as cluster:
         for lesson in lessons:
@@ -51,8 +34,6 @@ def run_learn(arguments: argparse.Namespace) -> int:
                 }
             )
     if arguments.json:
-        from ..common.output import as_json
-
         as_json(told)
     failed = [str(lesson["lesson"]) for lesson in told if not lesson["holds"]]
     if failed and not arguments.json:
@@ -61,21 +42,15 @@ def run_learn(arguments: argparse.Namespace) -> int:
     return 1 if failed else 0
 
 
-def _list(*, as_json: bool) -> int:
-    from ..common.output import as_json as print_json
-    from ..common.output import table
-    from .lessons import LESSONS
-
-    if as_json:
-        print_json([{"lesson": lesson.name, "title": lesson.title} for lesson in LESSONS])
+def _list(arguments: argparse.Namespace) -> int:
+    if arguments.json:
+        as_json([{"lesson": lesson.name, "title": lesson.title} for lesson in LESSONS])
     else:
         table(("LESSON", "WHAT IT SHOWS"), [(lesson.name, lesson.title) for lesson in LESSONS])
     return 0
 
 
 def _heading(title: str) -> None:
-    import sys
-
     text = f"{title[:1].upper()}{title[1:]}"
     bold, plain = ("\x1b[1m", "\x1b[0m") if sys.stdout.isatty() else ("", "")
     _say("")

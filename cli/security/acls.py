@@ -3,81 +3,16 @@
 import argparse
 from typing import TYPE_CHECKING, Any
 
-from ..common.arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of
+from msgspec.structs import replace
+
+from ...client import AclFilter, Operation, Pattern, Permission
+from ...client.acls import acls_for, operation_named, principal_of, resources_named
+from ...client.errors import Refused
+from ..common.arguments import WrongUsage, admin_of
 from ..common.output import as_json, table
 
 if TYPE_CHECKING:
     from ...client import Acl, AclFilter
-
-OPERATIONS = "read, write, create, delete, alter, describe, describe_configs, alter_configs, all"
-
-
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("acl", help="allow and deny operations to users")
-    add = verbs.add_parser(
-        "add",
-        help="add ACLs",
-        examples="""
-            barnabas acl add --user alice --producer --topic orders
-            barnabas acl add --user bob --consumer --topic orders --group billing
-            barnabas acl add --user bob --operation read,describe_configs --topic logs. --prefixed
-            barnabas acl add --user '*' --operation all --topic salaries --deny
-        """,
-    )
-    remove = verbs.add_parser(
-        "remove",
-        help="remove the ACLs that match all given options",
-        examples="""
-            barnabas acl remove --user alice --producer --topic orders
-            barnabas acl remove --user bob                 all ACLs that allow bob something
-            barnabas acl remove --topic salaries --deny
-        """,
-        notes="An ACL that denies is removed only with --deny, and a prefix only with --prefixed or without a name.",
-    )
-    for verb in (add, remove):
-        _add_subject(verb, required=verb is add)
-        verb.add_argument("--operation", action="append", default=[], metavar="NAME,...", help=OPERATIONS)
-        verb.add_argument("--producer", action="store_true", help="write, describe and create the topic")
-        verb.add_argument("--consumer", action="store_true", help="read and describe the topic, and read the group")
-        verb.add_argument("--prefixed", action="store_true", help="all names that begin with the given one")
-        verb.add_argument("--host", metavar="ADDRESS", help="only for clients with this IP address, or in this network")
-        verb.add_argument("--deny", action="store_true", help="deny the operations; a denial always wins")
-    add.set_defaults(run=run_add)
-    remove.set_defaults(run=run_remove)
-
-    listing = verbs.add_parser(
-        "list",
-        help="list ACLs",
-        examples="""
-            barnabas acl list
-            barnabas acl list --topic orders     all that apply to it: also prefixes and *
-        """,
-    )
-    _add_subject(listing, required=False)
-    listing.set_defaults(run=run_list)
-
-    explain = verbs.add_parser(
-        "explain",
-        help="say why a user may or may not do something",
-        examples="barnabas acl explain --user alice --operation write --topic orders",
-        notes="The exit code is 0 if the user may do it, and 1 if not.",
-    )
-    _add_subject(explain, required=True)
-    explain.add_argument("--operation", required=True, metavar="NAME", help=OPERATIONS)
-    explain.add_argument("--host", default="127.0.0.1", metavar="ADDRESS", help="of the client (default: 127.0.0.1)")
-    explain.set_defaults(run=run_explain)
-    for verb in (listing, explain):
-        add_json(verb)
-    for verb in (add, remove, listing, explain):
-        add_cluster(verb)
-
-
-def _add_subject(parser: Parser, *, required: bool) -> None:
-    parser.add_argument("--user", required=required, metavar="NAME", help="a user, a principal, or * for all")
-    parser.add_argument("--topic", metavar="NAME", help="a topic, or * for all")
-    parser.add_argument("--group", metavar="NAME", help="a group, or * for all")
-    parser.add_argument("--transactional-id", metavar="NAME", help="a transactional id, or * for all")
-    parser.add_argument("--cluster", action="store_true", help="the cluster itself")
 
 
 def _resources(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -100,8 +35,6 @@ def _operations(arguments: argparse.Namespace, kind: str) -> list[str]:
 
 
 def run_add(arguments: argparse.Namespace) -> int:
-    from ...client.acls import acls_for
-
     if not (arguments.operation or arguments.producer or arguments.consumer) or not _resources(arguments):
         raise WrongUsage(
             "an ACL needs --operation, --producer or --consumer, and --topic, --group, --transactional-id or --cluster"
@@ -124,9 +57,6 @@ def run_add(arguments: argparse.Namespace) -> int:
 
 def _filters(arguments: argparse.Namespace) -> "dict[str, AclFilter]":
     """Return a filter with the user and the name for each kind of resource that is given, or else one for all."""
-    from ...client import AclFilter
-    from ...client.acls import principal_of, resources_named
-
     principal = None if arguments.user is None else principal_of(arguments.user)
     named = resources_named(arguments.topic, arguments.group, arguments.transactional_id, arguments.cluster)
     filters = {kind.name.lower(): AclFilter(kind, name, principal=principal) for kind, name in named}
@@ -134,11 +64,6 @@ def _filters(arguments: argparse.Namespace) -> "dict[str, AclFilter]":
 
 
 def run_remove(arguments: argparse.Namespace) -> int:
-    from msgspec.structs import replace
-
-    from ...client import Operation, Pattern, Permission
-    from ...client.acls import operation_named
-
     if arguments.user is None and not _resources(arguments):
         raise WrongUsage("name the ACLs to remove with --user, --topic, --group, --transactional-id or --cluster")
     permission = Permission.DENY if arguments.deny else Permission.ALLOW
@@ -154,8 +79,6 @@ def run_remove(arguments: argparse.Namespace) -> int:
     for acl in removed:
         print(f"removed: {acl}")
     if not removed:
-        from ...client.errors import Refused
-
         raise Refused("no ACL matches these options, so none was removed: see `barnabas acl list`")
     return 0
 
@@ -173,10 +96,6 @@ def _row(acl: "Acl") -> dict[str, str]:
 
 
 def run_list(arguments: argparse.Namespace) -> int:
-    from msgspec.structs import replace
-
-    from ...client import Pattern
-
     filters = [replace(wanted, pattern=Pattern.MATCH) for wanted in _filters(arguments).values()]
     with admin_of(arguments) as admin:
         acls = [acl for wanted in filters for acl in admin.list_acls(wanted)]

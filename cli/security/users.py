@@ -3,55 +3,21 @@
 import argparse
 import os
 import sys
+from getpass import getpass
 from itertools import chain
+from secrets import token_hex
 
-from ..common.arguments import Commands, Parser, WrongUsage, add_cluster, add_json, admin_of
+from msgspec.structs import asdict
+
+from ...client.user_text import NotText, expand_home, read_user_lines
+from ..common.arguments import WrongUsage, admin_of
 from ..common.output import as_json, table
 
 MAX_PASSWORD_CHARS = 4_096  # a longer line is a wrong file
 
 
-def register(commands: Commands) -> None:
-    verbs = commands.add_group("user", help="create, list and delete the users who may log in")
-    create = verbs.add_parser(
-        "create",
-        help="create a user for PLAIN and SCRAM",
-        examples="""
-            barnabas user create alice                 ask for the password
-            barnabas user create billing --generate    print a random password
-            barnabas user create billing --password-file secret.txt
-        """,
-    )
-    password = verbs.add_parser(
-        "password", help="change the password of a user", examples="barnabas user password alice"
-    )
-    for verb in (create, password):
-        _add_password(verb)
-        verb.set_defaults(run=run_password, new=verb is create)
-    listing = verbs.add_parser("list", help="list the users", examples="barnabas user list")
-    add_json(listing)
-    listing.set_defaults(run=run_list)
-    delete = verbs.add_parser(
-        "delete", help="delete a user, and end its connections", examples="barnabas user delete alice"
-    )
-    delete.set_defaults(run=run_delete)
-    for verb in (create, password, delete):
-        verb.add_argument("user", metavar="NAME", help="name of the user")
-    for verb in (create, password, listing, delete):
-        add_cluster(verb)
-
-
-def _add_password(parser: Parser) -> None:
-    source = parser.add_mutually_exclusive_group()
-    source.add_argument("--password-file", metavar="FILE", help="take the password from the first line of a file")
-    source.add_argument("--password-stdin", action="store_true", help="take it from standard input, as in a pipe")
-    source.add_argument("--generate", action="store_true", help="make a random password, and print it")
-
-
 def _password(arguments: argparse.Namespace) -> str:
     if arguments.generate:
-        from secrets import token_hex
-
         return token_hex(20)
     if arguments.password_file is None and not arguments.password_stdin and os.isatty(0):
         return _asked()
@@ -60,8 +26,6 @@ def _password(arguments: argparse.Namespace) -> str:
 
 def _first_line(path: str | None) -> str:
     """Return the password in a file, or on standard input (None)."""
-    from ...client.user_text import NotText, expand_home, read_user_lines
-
     source = "standard input" if path is None else path
     with open(0 if path is None else expand_home(path), "rb", closefd=path is not None) as file:
         start = file.read(8 * MAX_PASSWORD_CHARS)  # enough in each encoding
@@ -75,8 +39,6 @@ def _first_line(path: str | None) -> str:
 
 
 def _asked() -> str:
-    from getpass import getpass
-
     try:
         password, again = getpass("password: "), getpass("the same again: ")
     except EOFError:
@@ -101,8 +63,6 @@ def run_list(arguments: argparse.Namespace) -> int:
     with admin_of(arguments) as admin:
         users = admin.list_users()
     if arguments.json:
-        from msgspec.structs import asdict
-
         as_json([asdict(user) for user in users])
     elif users:
         rows = [(u.name, ",".join(u.mechanisms) or "-", u.keys, "yes" if u.super_user else "no") for u in users]

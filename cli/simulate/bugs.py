@@ -5,24 +5,20 @@ import os
 import sys
 from collections import deque
 from collections.abc import Collection, Iterator
+from concurrent.futures import Future, ProcessPoolExecutor
 from pathlib import Path
 from statistics import median
-from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
+from ...simulation.historic_bugs.bug_table import BUGS
+from ...simulation.historic_bugs.bugs import Hunt, Sweep, hunt, known, named, rehearse, sweep
 from ..common.arguments import WrongUsage
-
-if TYPE_CHECKING:
-    from concurrent.futures import Future
-
-    from ...simulation.historic_bugs.bugs import Hunt, Sweep
+from ..common.output import as_json, table
 
 
 def run_bugs(arguments: argparse.Namespace) -> int:
     """Search for one bug or all of them. Return 1 if one is not found."""
-    from ...simulation.historic_bugs.bug_table import BUGS
-    from ...simulation.historic_bugs.bugs import known, named
-    from ..common.output import as_json, table
-
     if arguments.trace or arguments.node or arguments.partition or arguments.shapes != "drawn":
         raise WrongUsage("--bug and --bugs choose their own runs; do not give --trace, --node, --partition or --shapes")
     wanted = [bug.name for bug in BUGS]
@@ -31,16 +27,16 @@ def run_bugs(arguments: argparse.Namespace) -> int:
             raise WrongUsage(f"there is no bug {arguments.bug!r}; there are {known()}")
         wanted = [arguments.bug]
     hunts: list[Hunt] = []
-    for hunt in _hunts(wanted, arguments):
-        hunts.append(hunt)
+    for each in _hunts(wanted, arguments):
+        hunts.append(each)
         if not arguments.json:
-            print(_line(hunt), flush=True)
+            print(_line(each), flush=True)
         elif len(wanted) > 1:
-            print(_line(hunt), file=sys.stderr, flush=True)
-        report = hunt.report
-        saved = hunt.found and arguments.bug is not None and not hunt.bug.rare  # a scenario records no schedule
+            print(_line(each), file=sys.stderr, flush=True)
+        report = each.report
+        saved = each.found and arguments.bug is not None and not each.bug.rare  # a scenario records no schedule
         if saved and report is not None and report.schedule is not None:
-            path = Path(arguments.save) / f"{hunt.bug.name}.jsonl"
+            path = Path(arguments.save) / f"{each.bug.name}.jsonl"
             path.write_bytes(report.schedule.dump())
             if not arguments.json:
                 print(f"{report.violations[0]}\nshrink: barnabas simulate --shrink {path}")
@@ -61,8 +57,6 @@ def run_bugs(arguments: argparse.Namespace) -> int:
 
 def _hunts(names: list[str], arguments: argparse.Namespace) -> "Iterator[Hunt]":
     """Yield the results as bugs are found, and at the end those that were not found."""
-    from ...simulation.historic_bugs.bugs import Hunt, hunt, named, rehearse
-
     bugs = {name: bug for name in names if (bug := named(name)) is not None}
     for name in [name for name, bug in bugs.items() if bug.rare]:
         yield rehearse(bugs.pop(name))
@@ -84,8 +78,6 @@ def _sweeps(left: "Collection[str]", seeds: int, jobs: int) -> "Iterator[Sweep]"
             if left:
                 yield _sweep(seed, [*left])
         return
-    from concurrent.futures import ProcessPoolExecutor
-
     with ProcessPoolExecutor(jobs) as pool:
         coming: deque[Future[Sweep]] = deque()
         for seed in range(1, seeds + 1):
@@ -99,10 +91,6 @@ def _sweeps(left: "Collection[str]", seeds: int, jobs: int) -> "Iterator[Sweep]"
 
 def _sweep(seed: int, names: list[str]) -> "Sweep":
     """Run one seed. Return the result without large unused data, because it is sent between processes."""
-    from msgspec.structs import replace
-
-    from ...simulation.historic_bugs.bugs import sweep
-
     swept = sweep(seed, names)
     return replace(swept, found={name: replace(report, history=[]) for name, report in swept.found.items()})
 

@@ -4,13 +4,20 @@ import argparse
 import os
 import sys
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from concurrent.futures import ProcessPoolExecutor
+from secrets import randbelow
+from typing import NamedTuple
 
-from ..common.arguments import Commands, WrongUsage, add_json, positive, seconds, whole
+from msgspec.structs import replace
 
-if TYPE_CHECKING:
-    from ...simulation.report import Report
-    from ...simulation.run import Options, Simulation
+from ...simulation.report import Report, summary
+from ...simulation.run import Options, Simulation, simulate
+from ...simulation.run_transcript import Story
+from ..common.arguments import WrongUsage
+from ..common.output import as_json
+from .bugs import run_bugs
+from .history import judge_file
+from .schedule import play, run_shrink, save
 
 VOTERS_SHARE = 0.1
 
@@ -35,83 +42,16 @@ class Ask(NamedTuple):
         return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}{transactions}{voters}"
 
 
-def register(commands: Commands) -> None:
-    simulate = commands.add_parser(
-        "simulate",
-        help="simulate clusters with faults of nodes, networks and disks",
-        examples="""
-            barnabas simulate --seed 7                        one run; the same seed gives the same run
-            barnabas simulate --seeds 20 --seconds 30         many runs, on all cores
-            barnabas simulate --fresh 20 --seconds 30         the same with seeds that nobody has run
-            barnabas simulate --seed 7 --trace --node b1      print each message
-            barnabas simulate --replay seed-7.jsonl           repeat a failed run from its schedule
-            barnabas simulate --shrink seed-7.jsonl           find a smaller schedule that still fails
-            barnabas simulate --bugs                          put historic bugs back one by one, and find each
-        """,
-    )
-    which = simulate.add_mutually_exclusive_group()
-    which.add_argument("--seed", type=whole, metavar="N", help="run this seed (default: 1)")
-    which.add_argument("--seeds", type=several, metavar="N|A:B", help="run the seeds 1 to N, or A to B")
-    which.add_argument("--fresh", type=positive, metavar="N", help="run N random seeds that nobody has run before")
-    which.add_argument("--replay", metavar="FILE", help="run the schedule in a file")
-    which.add_argument("--shrink", metavar="FILE", help="find the smallest part of a schedule that still fails")
-    which.add_argument("--history", metavar="FILE", help="check a history of client operations (JSON lines)")
-    which.add_argument(
-        "--bug", metavar="NAME", help="put a historic bug back into the code, and search a seed that finds it"
-    )
-    which.add_argument("--bugs", action="store_true", help="do the same with every known bug")
-    simulate.add_argument("--seconds", type=seconds, default=60.0, metavar="S", help="simulated time (default: 60)")
-    simulate.add_argument(
-        "--shapes",
-        choices=("usual", "drawn"),
-        default="drawn",
-        help="the cluster: brokers and controllers drawn by the seed, or three nodes that are both (default: drawn)",
-    )
-    simulate.add_argument(
-        "--transactions", action="store_true", help="give every seed transactions (default: about a third of them)"
-    )
-    simulate.add_argument(
-        "--voters",
-        action="store_true",
-        help="let voters join, leave and lose disks in every seed, under a light load (default: in a tenth of them)",
-    )
-    simulate.add_argument("--jobs", type=positive, metavar="N", help="seeds at the same time (default: one per core)")
-    simulate.add_argument(
-        "--at-most", type=positive, default=2000, metavar="N", help="seeds to look for each bug in (default: 2000)"
-    )
-    simulate.add_argument("--save", metavar="DIR", default=".", help="directory for the schedules of failed runs")
-    simulate.add_argument("--trace", action="store_true", help="print one run, one line for each message")
-    simulate.add_argument("--node", metavar="NODE", help="with --trace: only this node, as in b1")
-    simulate.add_argument("--partition", metavar="P", help="with --trace: only this partition, as in t0-0")
-    add_json(simulate)
-    simulate.set_defaults(run=run_simulate)
-
-
-def several(text: str) -> range:
-    """Parse a range of seeds: 1 to N, or A to B."""
-    first, colon, last = text.partition(":")
-    seeds = range(whole(first), whole(last) + 1) if colon else range(1, positive(first) + 1)
-    if not seeds:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a range of seeds")
-    return seeds
-
-
 def fresh_seeds(count: int) -> range:
     """Draw a range of seeds. They have 15 digits, so two draws practically never meet, and JSON keeps them exact."""
-    from secrets import randbelow
-
     first = 10**14 + randbelow(8 * 10**14)
     return range(first, first + count)
 
 
 def run_simulate(arguments: argparse.Namespace) -> int:
     if arguments.bug is not None or arguments.bugs:
-        from .bugs import run_bugs
-
         return run_bugs(arguments)
     if arguments.history is not None:
-        from .history import judge_file
-
         return judge_file(arguments.history, as_json=arguments.json)
     if arguments.fresh is not None:
         arguments.seeds = fresh_seeds(arguments.fresh)
@@ -120,8 +60,6 @@ def run_simulate(arguments: argparse.Namespace) -> int:
     if not arguments.trace and (arguments.node or arguments.partition):
         raise WrongUsage("--node and --partition need --trace")
     if arguments.shrink is not None:
-        from .schedule import run_shrink
-
         return run_shrink(arguments.shrink)
     ask = Ask(
         arguments.seconds,
@@ -143,9 +81,6 @@ def run_simulate(arguments: argparse.Namespace) -> int:
             print(report.sentence(), flush=True)
     failed = sum(not report.ok for report in reports)
     if arguments.json:
-        from ...simulation.report import summary
-        from ..common.output import as_json
-
         as_json(summary(reports))
     elif len(reports) > 1:
         print(f"{len(reports)} seeds, {failed} failed")
@@ -154,8 +89,6 @@ def run_simulate(arguments: argparse.Namespace) -> int:
 
 def _failure(report: "Report", ask: Ask, arguments: argparse.Namespace) -> str:
     """Print a failed run: its configuration, the violations with their times, and the commands that repeat it."""
-    from .schedule import save
-
     lines = [report.sentence()]
     lines += [f"  {violation}" for violation in report.violations[1:20]]
     if not ask.aloud:
@@ -173,8 +106,6 @@ def _failure(report: "Report", ask: Ask, arguments: argparse.Namespace) -> str:
 
 def _reports(arguments: argparse.Namespace, ask: Ask) -> "Iterator[Report]":
     if arguments.replay is not None:
-        from .schedule import play
-
         yield play(arguments.replay, ask)
         return
     if arguments.seeds is None:
@@ -190,15 +121,11 @@ def _reports(arguments: argparse.Namespace, ask: Ask) -> "Iterator[Report]":
     if jobs == 1:
         yield from (_one(seed, ask) for seed in seeds)
         return
-    from concurrent.futures import ProcessPoolExecutor
-
     with ProcessPoolExecutor(jobs) as pool:
         yield from pool.map(_one, seeds, [ask] * len(seeds))
 
 
 def _one(seed: int, ask: Ask) -> "Report":
-    from ...simulation.run import Options, simulate
-
     always = "transactions" if ask.transactions else ""
     options = Options(clusters=not ask.usual, beyond=not ask.usual and not always, always=always, voters=VOTERS_SHARE)
     if ask.voters:
@@ -208,10 +135,6 @@ def _one(seed: int, ask: Ask) -> "Report":
 
 def told(ask: Ask, options: "Options", run: "Callable[[Options], Report]") -> "Report":
     """Run a seed. With --trace print its configuration first, and then every message."""
-    from msgspec.structs import replace
-
-    from ...simulation.run_transcript import Story
-
     stories: list[Story] = []
 
     def start(simulation: "Simulation") -> None:

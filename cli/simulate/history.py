@@ -2,15 +2,14 @@
 
 from pathlib import Path
 
+from ...simulation.analysis import analyse
+from ...simulation.history import read
 from ..common.arguments import WrongUsage
+from ..common.output import as_json as print_json
 
 
 def judge_file(path: str, *, as_json: bool) -> int:
     """Check the history in a file. Return 1 if it has anomalies."""
-    from ...simulation.analysis import analyse
-    from ...simulation.history import read
-    from ..common.output import as_json as print_json
-
     try:
         verdict = analyse(read(Path(path)))
     except OSError as error:

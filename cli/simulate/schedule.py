@@ -4,11 +4,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ...simulation.historic_bugs.bugs import injected
+from ...simulation.report import Report
+from ...simulation.run import Options, replay
+from ...simulation.schedule import Schedule
+from ...simulation.shrink import describe, faults_of, shrink
 from ..common.arguments import WrongUsage
 
 if TYPE_CHECKING:
-    from ...simulation.report import Report
-    from ...simulation.schedule import Schedule
     from .command import Ask
 
 
@@ -23,8 +26,6 @@ def save(report: "Report", directory: str) -> Path:
 
 def play(path: str, ask: "Ask") -> "Report":
     """Run the schedule in a file, with the bugs that it names."""
-    from ...simulation.historic_bugs.bugs import injected
-    from ...simulation.run import Options, replay
     from .command import told
 
     schedule = _read(path)
@@ -36,9 +37,6 @@ def run_shrink(path: str) -> int:
     """Shrink the schedule in a file, and write the result to another file beside it. Return 1 if the schedule does not
     fail.
     """
-    from ...simulation.historic_bugs.bugs import injected
-    from ...simulation.shrink import describe, faults_of, shrink
-
     schedule = _read(path)
     print(describe(schedule), flush=True)
     shrunk = shrink(schedule, partial(print, flush=True), around=lambda: injected(*schedule.bugs))
@@ -53,8 +51,6 @@ def run_shrink(path: str) -> int:
 
 
 def _read(path: str) -> "Schedule":
-    from ...simulation.schedule import Schedule
-
     try:
         return Schedule.read(Path(path))
     except OSError as error:

@@ -18,7 +18,7 @@ from barnabas.bench.latency import EVERY, Latency, Quantiles, _Generator
 from barnabas.bench.machine import Machine, Meter, Moved
 from barnabas.bench.throughput import Load
 from barnabas.cli import main
-from barnabas.cli.bench import OPERATIONS, WRITERS
+from barnabas.cli.parsers.bench import OPERATIONS, WRITERS
 
 RATE = 2_000
 MACHINE = Machine(2, "3", "system", 0.0, 0.1)

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.demo import FLIGHTS, flights
+from barnabas.cli.demo import flights
+from barnabas.cli.parsers.demo import FLIGHTS
 from support.real_clusters import Home, home
 
 

@@ -77,7 +77,7 @@ def test_fresh_seeds_are_new_each_time_and_can_be_run_again(capsys, tmp_path, mo
         return capsys.readouterr().out.splitlines()
 
     assert set(command.fresh_seeds(1000)).isdisjoint(command.fresh_seeds(1000))
-    monkeypatch.setattr("secrets.randbelow", lambda limit: 4711)
+    monkeypatch.setattr("barnabas.cli.simulate.command.randbelow", lambda limit: 4711)
     first, result, *_ = printed("--fresh", "1", "--save", str(tmp_path))
     seeds = first.rpartition("--seeds ")[2].rstrip(")")
     again = printed("--seeds", seeds, "--save", str(tmp_path))
