@@ -17,6 +17,7 @@ Each node leads a session of its own, so Ctrl-C reaches only the supervisor. Eac
 which closes when the node ends, so the launcher does not poll.
 """
 
+import gc
 import os
 import select
 import selectors
@@ -204,8 +205,11 @@ def _how(code: int) -> str:
 
 def main() -> int:
     """Run the launcher as a separate process; see the module's description."""
+    gc.disable()  # imports make many objects and no garbage
     from ..node.process import run_forked
 
+    gc.freeze()  # nor is there any to look for among them at the end
+    gc.enable()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the parent; this process ends after it
     sys.stdout.flush()
     os.dup2(int(sys.argv[2]), 1)  # only now, so that nothing that Python or an import prints is taken for a report
