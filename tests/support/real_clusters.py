@@ -21,8 +21,8 @@ from typing import NamedTuple
 import psutil  # type: ignore[import-untyped]
 
 from barnabas.cluster.config.addresses import Endpoint, is_taken
-
-MARK = "BARNABAS_TEST"
+from support import loaded_python
+from support.loaded_python import MARK
 
 
 class Result(NamedTuple):
@@ -45,18 +45,8 @@ class Home:
         self.env.pop("BARNABAS_BOOTSTRAP", None)
 
     def barnabas(self, *words: object, given: str = "", timeout: float = 60.0) -> Result:
-        """Run a command to its end."""
-        done = subprocess.run(
-            [sys.executable, "-m", "barnabas", *map(str, words)],
-            input=given,
-            capture_output=True,
-            text=True,
-            cwd=self.directory,
-            env=self.env,
-            timeout=timeout,
-            check=False,
-        )
-        return Result(done.returncode, done.stdout, done.stderr)
+        """Run a command to its end, in a process that need not import Barnabas again."""
+        return Result(*loaded_python.run([*map(str, words)], given, self.directory, self.env, timeout))
 
     def python(self, code: str) -> "subprocess.Popen[str]":
         """Start a program whose output can be read."""
