@@ -43,7 +43,15 @@ def modules() -> list[Path]:
 def parsed(path: Path) -> tuple[str | None, list[ast.Import | ast.ImportFrom]]:
     """The docstring of a file, and its imports. The whole tree is not kept: all of them are large."""
     tree = ast.parse(path.read_text(), str(path))
-    return ast.get_docstring(tree), [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
+    return ast.get_docstring(tree), [node for node in statements(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
+
+
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but without the expressions, which are most of a tree and contain no import."""
+    yield node
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield from statements(child)
 
 
 def imported(path: Path) -> Iterator[tuple[int, str]]:
