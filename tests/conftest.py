@@ -19,6 +19,13 @@ sys.dont_write_bytecode = False  # tests start hundreds of Python processes, and
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # which takes several times as long as running a command
 
 
+SLOWEST = {
+    *("test_rolling_upgrade.py", "test_kafka_large_requests.py", "test_kafka_conformance.py", "test_ids.py"),
+    *("test_group_limits.py", "test_kafka_over_tls.py", "test_login_tls.py", "test_surroundings.py"),
+}
+"""The tests of these files start early. At the end, one of them would run alone."""
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Properties get the same examples in each run, unless `--hypothesis-seed` asks for others. A machine may be busy,
     so no example fails because it took long.
@@ -93,6 +100,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Tests of a file that share a fixture run in one worker, so that for example their cluster is started once. Any
     worker may take any other test.
     """
+    if os.environ.get("PYTEST_XDIST_WORKER"):
+        items.sort(key=lambda item: item.path.name not in SLOWEST)
     for item in items:
         assert isinstance(item, pytest.Function)
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
