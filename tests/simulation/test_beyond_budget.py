@@ -17,8 +17,7 @@ from barnabas.storage.records.batch import encode_batch
 from support.seeds import seeds
 
 
-@pytest.mark.parametrize("seed", seeds(1, 3))
-@pytest.mark.long
+@pytest.mark.parametrize("seed", seeds(1, 3, long=True))
 def test_a_cluster_whose_disks_are_all_spoilt_fails_loudly(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(swarm_draw, "BEYOND", 1.0)
     report = simulate(seed, 15, Options(shape=Shape(), beyond=True))

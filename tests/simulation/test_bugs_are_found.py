@@ -16,9 +16,18 @@ DIRECTED = {bug.scenario: bug for bug in BUGS if bug.scenario is not None}
 EASY = ("ack-before-replication", "forget-epoch-zero", "forget-sequences", "read-uncommitted", "vote-before-durable")
 """Bugs that one seed finds. `barnabas simulate --bugs` searches for all bugs."""
 
+REPLAYED = (
+    *("ignore-divergence", "no-check-quorum", "zombies-commit"),
+    *("corruption-is-a-torn-tail", "miss-tombstones", "marker-overtakes-verification"),
+)
+"""One bug of each part is a long test. The search plays the scenarios of the others."""
 
-@pytest.mark.parametrize("bug", [bug for bug in BUGS if bug.scenario is not None], ids=lambda bug: bug.name)
-@pytest.mark.long
+
+def tiered(bug: Bug) -> object:
+    return pytest.param(bug, marks=pytest.mark.long if bug.name in REPLAYED else pytest.mark.search, id=bug.name)
+
+
+@pytest.mark.parametrize("bug", [tiered(bug) for bug in BUGS if bug.scenario is not None])
 def test_a_bug_that_is_put_back_is_found_by_its_scenario(bug: Bug) -> None:
     found = rehearse(bug)
     assert found.report is not None

@@ -35,7 +35,7 @@ class KafkaConsumer(ClassicMemberActor):
         """It reads no records, so it must not move the offsets of the real consumers."""
 
 
-@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.long), pytest.param(3, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.search) for seed in (2, 3))])
 def test_no_partition_has_two_owners_while_the_protocol_and_the_coordinator_change(seed: int) -> None:
     stage = GroupStage(seed, {"members": 1, "slow_us": 300_000, "session_ms": 8_000, "rebalance_ms": 8_000})
     stage.open()

@@ -21,6 +21,7 @@ from barnabas.storage.log.segment import snapshot_path
 from barnabas.storage.verify import compare_replicas, verify_log
 from support.compaction import NAME, SMALL, TOPIC_ID, Keeper, batches
 from support.logs import ANN, BOB, EVE, end, read_committed, write
+from support.seeds import seeds
 
 
 class Written(NamedTuple):
@@ -180,6 +181,6 @@ def run(seed: int) -> Run:
     return one
 
 
-@pytest.mark.parametrize("seed", [*range(12), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(12, 50))])
+@pytest.mark.parametrize("seed", seeds(12, 50))
 def test_readers_get_what_the_model_has_committed(seed: int) -> None:
     run(seed)
