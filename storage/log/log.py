@@ -120,6 +120,7 @@ class Log(SegmentChain):
         # (generation, the value of `_safe_end` after its flush).
         self._unsynced: deque[tuple[Generation, int]] = deque()
         self._reset_generation: Generation | None = None  # the generation of a reset that is not durable yet
+        self._cut_generation: Generation | None = None  # until it is durable, a removed tail may come back
         self._purged_after_reset = -1  # the value of `purged` once that reset is durable
 
     @classmethod
@@ -190,7 +191,8 @@ class Log(SegmentChain):
         self.write_epochs(self.epochs)
         if self.start:
             self._trimmer.resume()
-        self._unsynced.append((self.disk.flush_lazy(self.directory), self.end))
+        self._cut_generation = self.disk.flush_lazy(self.directory)
+        self._unsynced.append((self._cut_generation, self.end))
 
     def configure(self, settings: LogSettings) -> None:
         """Apply new settings after the topic's config has changed."""
@@ -241,12 +243,16 @@ class Log(SegmentChain):
     def settled(self) -> bool:
         """Whether the log waits for no flush. Then `synced` need not be called."""
         waits = self._unsynced or self._reset_generation is not None or self._swapper.swapping
-        return not waits and self._trimmer.settled
+        return not waits and self._cut_generation is None and self._trimmer.settled
 
     @property
     def durable_end(self) -> int:
-        """The end of the records that count as durable. With durability "os" that is the log end."""
-        if self._reset_generation is not None:
+        """The end of the records that count as durable. With durability "os" that is the log end.
+
+        Nothing counts while a removed tail may come back. An election judges a log by its last record, so that tail
+        would hide the committed records before it.
+        """
+        if self._reset_generation is not None or (self._cut_generation is not None and not self.lazy):
             return 0
         safe, end = self._safe_end, self.end
         return end if self.lazy or safe > end else safe
@@ -478,12 +484,15 @@ class Log(SegmentChain):
         """
         assert offset >= self.start, f"truncation to {offset} of a log that begins at {self.start}"
         epochs = LeaderEpochCache(self.epochs.entries)
-        if offset < self.end:
+        if cuts := offset < self.end:
             self._truncate(offset)
         if epochs.truncate_from_end(self.end):
             self.write_epochs(epochs)
             self.epochs = epochs
-        return self.disk.flush_lazy(self.directory)
+        generation = self.disk.flush_lazy(self.directory)
+        if cuts:
+            self._cut_generation = generation
+        return generation
 
     def _truncate(self, offset: int) -> None:
         self._swapper.abandon_beyond(offset)
@@ -577,6 +586,8 @@ class Log(SegmentChain):
             self._reset_generation = None
             if self._purged_after_reset > self.purged:
                 self.compact(self._purged_after_reset)
+        if self._cut_generation is not None and generation >= self._cut_generation:
+            self._cut_generation = None
         while self._unsynced and self._unsynced[0][0] <= generation:
             self._safe_end = max(self._safe_end, self._unsynced.popleft()[1])
         self._swapper.synced(generation)

@@ -76,3 +76,64 @@ def test_a_single_failover_needs_no_report():
     cluster.world.crash(leader)
     cluster.until(lambda: value in cluster.acked)
     assert state(cluster, survivor).inherited is None
+
+
+def abandon_a_record(cluster: Cluster, client: str, leader: str, end: int) -> None:
+    cluster.client(client, "producer", ProducerActor(NODES, cluster))
+    cluster.world.start(client)
+    cluster.world.tell(client, "producer", SendRecords("orders", [Record(None, b"?", (), -1)], [client], 0))
+    cluster.until(lambda: cluster.replica(leader).log.durable_end == end)
+    cluster.world.crash(client)
+
+
+@pytest.mark.parametrize("seed", [3, 10])
+def test_a_follower_counts_only_when_its_abandoned_records_cannot_come_back(seed):
+    cluster = Cluster(seed, shape=Shape(combined=False)).begin()
+    world = cluster.world
+    witness, older, last = (f"b{number}" for number in state(cluster, "b1").replicas)
+    for name in (witness, older):
+        world.crash(name)
+        cluster.until(lambda name=name: cluster.leader() not in (name, "nobody"))
+    for name in (witness, older):
+        world.start(name)
+    cluster.until(cluster.whole, 20_000)
+    cluster.produced()
+    network = world.network = HostileNetwork(NetworkRates(), world)
+    network.cut(both_ways([older], [last, witness, "p"]), NEVER)
+    [value] = cluster.produce()
+    cluster.until(lambda: cluster.replica(witness).log.durable_end == cluster.replica(last).log.durable_end == 2)
+
+    world.crash(last)
+    cluster.until(lambda: cluster.leader() == witness)
+    world.start(last)
+    cluster.until(lambda: len(cluster.isr(witness)) == 3)
+    network.cut(both_ways([witness], [last]), NEVER)
+    abandon_a_record(cluster, "x", witness, 3)  # after the value
+    world.crash(witness)
+    cluster.until(lambda: cluster.leader() == older)
+    abandon_a_record(cluster, "y", older, 2)  # in its place, in a later epoch
+    backup = cluster.disk(older).snapshot()
+    world.crash(older)
+    cluster.until(lambda: cluster.leader() == last)
+
+    for name in (older, witness):
+        world.start(name)
+    cluster.until(lambda: cluster.replica(witness) is not None and cluster.replica(witness).log.durable_end == 3)
+    network.heal()
+    cluster.until(lambda: cluster.replica(witness).log.end == 2, 10_000)
+    world.hosts[witness].hung_until = world.now + 2_000_000  # the flush of the truncation
+    cluster.until(lambda: value in cluster.acked and len(cluster.isr(last)) == 3, 10_000)
+    assert world.now >= world.hosts[witness].hung_until
+
+    for name in NODES:
+        world.power_loss(name)
+        cluster.machines.reboot(name)
+        world.hosts[name].hung_until = 0
+    cluster.disk(older).restore(backup)
+    cluster.run(5_000)
+    for name in (witness, older):
+        world.start(name)
+    cluster.run(3_000)
+    world.start(last)
+    cluster.until(cluster.whole, 20_000)
+    assert lost(cluster) == []

@@ -202,6 +202,20 @@ def test_truncating_at_the_end_prunes_an_empty_epoch() -> None:
     assert (log.end, log.last_epoch) == (2, 1)
 
 
+@pytest.mark.parametrize("crashes", [False, True])
+def test_no_record_counts_as_durable_while_a_removed_tail_may_come_back(crashes: bool) -> None:
+    disk, log = fresh()
+    log.append(batch(2, "a"), 1, 0)
+    log.append(batch(1, "b"), 2, 0)
+    flush(disk, log)
+    log.truncate_to(2)
+    if crashes:
+        log = reopen(disk, 2)
+    assert (log.end, log.durable_end, log.settled) == (2, 0, False)
+    flush(disk, log)
+    assert (log.durable_end, log.settled) == (2, True)
+
+
 def test_truncating_inside_of_a_batch_removes_all_of_it() -> None:
     _, log = fresh()
     log.append(batch(2, "a"), 1, 0)
