@@ -18,6 +18,7 @@ from ....actors.errors import ErrorCode
 from ....actors.events.security import RefusalKind
 from ....actors.messages.security import Scram, ScramCredential
 from ....actors.metadata.authorizer import ANONYMOUS, Identity
+from ...clock import wall_ns
 from ...passwords import PasswordChecks, credential_of, false_credential
 from ...tls_subject import subject_of
 from ..api_keys import API_VERSIONS, APIS
@@ -279,7 +280,8 @@ class Login:
         except LoginFailed as failure:
             raise _BadToken(failure.cause) from None
         check_acting(acting, user)
-        return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, ends * 1000 - self._state.wall))))
+        # The real clock, which has judged the token. A fault may have shifted that of the node.
+        return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, ends * 1000 - wall_ns() / 1e6))))
 
     async def _plain(self, name: str, password: bytes, context: WaitingRequest) -> _Proven:
         static = self._settings.users.get(name)
