@@ -17,6 +17,7 @@ NOTED_MS = 250  # shorter waits count as none
 SLOW_MS = 1_000
 GAP_MS = 3_000  # after so long without a slow wait, a stall is over
 MEMORY_MS = 30_000  # how long a wait is remembered
+HANGS_MS = 3_000  # a flush that has lasted so long hangs, and no probe waits behind it
 FRESH_MS = 1_500  # how long a flush proves that the disk works
 
 
@@ -78,6 +79,9 @@ class Stalls:
     def timer_was_late(self, due: int, now: int) -> None:
         """Record a timer that is at least `NOTED_MS` late."""
         self._timers.add(due, now)
+
+    def flush_hangs(self, now: int) -> bool:
+        return self.flushing_since is not None and now - self.flushing_since >= HANGS_MS
 
     def flushed_within(self, limit_ms: int, now: int) -> bool:
         return now - self._flushed_at <= limit_ms

@@ -75,6 +75,7 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
         cluster = admin.describe_cluster(timeout=arguments.timeout)
         _check_metadata(cluster)
         unusable = _ask_brokers(admin, cluster, arguments.timeout)
+        silent = _check_controllers(admin, cluster, unusable, arguments.timeout)
         _check_disks(cluster, unusable)
         _check_certificates(admin, cluster, arguments.timeout)
         if not cluster.topics:
@@ -86,7 +87,7 @@ def _of_cluster(arguments: argparse.Namespace) -> str:
         f"{serving} of {counted(len(cluster.brokers), 'broker')} serving, {counted(len(partitions), 'partition')}"
     )
     sentence += f" writable, {behind} under-replicated" if behind else " writable"
-    return "; ".join([sentence, *(_troubles(cluster) | unusable).values()])
+    return "; ".join([sentence, *(silent | _troubles(cluster) | unusable).values()])
 
 
 def _check_metadata(cluster: "Described") -> None:
@@ -111,6 +112,29 @@ def _check_metadata(cluster: "Described") -> None:
         if names:
             sentence = f"{lack} for {names[0]}" + (f" and {len(names) - 1} more" if names[1:] else "")
             raise Unhealthy("; ".join([sentence, *_troubles(cluster).values()]))
+
+
+def _check_controllers(
+    admin: "Admin", cluster: "Described", unusable: dict[int, str], timeout: float
+) -> dict[int, str]:
+    """Return the voters that do not flush, each with a sentence, if the others are a majority. Without one, no topic is
+    created and no producer gets an id, although the controllers still renew the leases.
+    """
+    troubles = _troubles(cluster)
+    brokers = [each.broker for each in cluster.brokers if not each.fenced]
+    brokers.sort(key=lambda broker: broker in unusable or broker in troubles)
+    answers = (admin.probe_controllers(broker, wait=timeout, timeout=2 * timeout) for broker in brokers)
+    voters = next(filter(None, answers), None)
+    if voters is None:
+        return {}  # all brokers run an earlier release
+    silent = {
+        voter: troubles.get(voter, f"controller {voter} does not flush or answer within {timeout:g} s")
+        for voter in voters.silent
+    }
+    if not voters.majority:
+        down = [f"controller {voter} is down" for voter in voters.down]
+        raise Unhealthy("; ".join(["no majority of the controllers can write", *silent.values(), *down]))
+    return silent
 
 
 def _check_first_topic(admin: "Admin", cluster: "Described", unusable: dict[int, str], timeout: float) -> None:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from ..actors.messages.admin import ConfigEntry as ConfigEntry
     from ..actors.messages.admin import ConfigSource as ConfigSource
     from ..actors.messages.admin import ConfigSynonym as ConfigSynonym
+    from ..actors.messages.admin import ControllersProbed as ControllersProbed
     from ..actors.messages.admin import InvalidCertificate as InvalidCertificate
     from ..actors.messages.admin import LogDescription as LogDescription
     from ..actors.messages.admin import PartitionOutcome as PartitionOutcome
@@ -104,6 +105,7 @@ _HOMES = {
     "TopicId": "..actors.messages.envelope",
     "TopicPartition": ".fetch_buffer",
     "TopicPartitions": "..actors.messages.groups",
+    "ControllersProbed": "..actors.messages.admin",
     "InvalidCertificate": "..actors.messages.admin",
     "Trouble": "..actors.messages.troubles",
     "Transaction": ".transaction",

@@ -8,6 +8,7 @@ from typing import Self
 
 from ..actors.messages.admin import (
     ConfigEntry,
+    ControllersProbed,
     InvalidCertificate,
     LogDescription,
     PartitionOutcome,
@@ -226,6 +227,14 @@ class Admin(AdminGroups, AdminTransactions, AdminSecurity, QuorumCore):
     def probe_disk(self, broker: int, timeout: float = 30.0) -> bool:
         """Let one broker flush its disk. Return True when it has, and False at once if its last flush hangs."""
         return self._probe_disk(broker, timeout).wait()
+
+    def probe_controllers(self, broker: int, wait: float = 2.0, timeout: float = 30.0) -> ControllersProbed | None:
+        """Let one broker ask the voters to flush their disks, and wait up to `wait` seconds (at most 60) for them.
+
+        The result has the ids `flushed`, `silent` and `down`, and `majority`. It is None if the broker runs 0.3.0 or
+        an earlier release. A voter of such a release counts as flushed if it answers.
+        """
+        return self._probe_controllers(broker, wait, timeout).wait()
 
     def close(self) -> None:
         """Cancel the calls that still wait, and end the client. A second call does nothing."""

@@ -40,7 +40,7 @@ from ..messages.consume import Consume, FindOffsets
 from ..messages.coordinator_logs import AppendRecords
 from ..messages.coordinators import FindCoordinator, InternalTopicCreated
 from ..messages.delete_records import DeleteRecords
-from ..messages.describe_cluster import Describe
+from ..messages.describe_cluster import Describe, Described
 from ..messages.envelope import Partition, PeerGone
 from ..messages.epoch_ends import FindEpochEnds
 from ..messages.leadership import FetchLeadership
@@ -88,6 +88,7 @@ from .role_changes import RoleChanges
 from .served_partitions import ServedPartitions
 from .transactions.hanging_transactions import HangingTransactions
 from .transactions.verifications import VerificationTimer
+from .voter_probes import VoterProbeTimer
 from .writes import AckTimer, Writes
 
 
@@ -398,6 +399,8 @@ class Broker(Actor):
                 self.reads.check_records(message, self.replicas.values(), ctx)
             case PeerGone():
                 self.metadata.on_peer_gone(message.node, ctx)
+            case Described():
+                self.queries.voter_probes.on_flushed(message, ctx)
             case TimeChange(kind="advance") if not self.controlled_shutdown.closed:
                 self.producer_expiration.time_skipped(message.ms, ctx)
                 self._unsynced.update(dict.fromkeys(self.retention.time_skipped(message.at, ctx)))
@@ -453,6 +456,8 @@ class Broker(Actor):
                 ctx.set_timer(StrayLogsTimer(), self.config.grace_ms)
             case StrayLogsTimer():
                 self.replica_manager.remove_stray_logs(self.image, ctx)
+            case VoterProbeTimer():
+                self.queries.voter_probes.finish(timer.number, ctx)
             case StopTimer():
                 self.controlled_shutdown.on_timer(ctx)
             case _:

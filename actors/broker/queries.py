@@ -29,10 +29,10 @@ from ..metadata.follower import MetadataFollower
 from ..metadata.service import describe, leadership
 from ..replication.replica import Replica
 from .lifecycle import BrokerLifecycle
+from .voter_probes import VoterProbes
 from .writes import room_for_records
 
 Query = FetchLeadership | Describe | AdminQuery
-HANGS_MS = 3_000  # answers do not pile up behind a flush that has lasted so long
 
 
 class BrokerQueries:
@@ -53,6 +53,7 @@ class BrokerQueries:
         self._probe_disk = probe_disk
         self._metadata = metadata
         self._replicas = replicas
+        self.voter_probes = VoterProbes(lifecycle.controllers)
         self.invalid_certificates: Callable[[], list[InvalidCertificate]] = list  # a node with TLS replaces it
 
     def answer(self, sender: Address, query: Query, serving: bool, majority_lost_at: int, ctx: Context) -> None:
@@ -64,10 +65,13 @@ class BrokerQueries:
             answer = replace(answer, troubles=self._lifecycle.troubles)
         if isinstance(answer, Leadership) and not self._lifecycle.holds_lease(ctx.now):
             answer = replace(answer, stale=True)
+        if isinstance(query, DescribeLogs) and query.controllers_ms > 0 and serving:
+            assert isinstance(answer, LogsDescribed)
+            self.voter_probes.begin(sender, answer, self._metadata.image, query.controllers_ms, ctx)
+            return
         after = None
         if isinstance(query, DescribeLogs) and query.probe and isinstance(answer, LogsDescribed):
-            began = ctx.lateness.stalls.flushing_since
-            answer = replace(answer, hangs=began is not None and ctx.now - began >= HANGS_MS)
+            answer = replace(answer, hangs=ctx.lateness.stalls.flush_hangs(ctx.now))
             after = None if answer.hangs else self._probe_disk(ctx)
         ctx.send(sender, answer, after=after)
 

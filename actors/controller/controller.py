@@ -35,7 +35,7 @@ from ..messages.brokers import (
     ReserveProducerIds,
 )
 from ..messages.coordinators import CreateInternalTopic
-from ..messages.describe_cluster import Describe
+from ..messages.describe_cluster import Describe, Described
 from ..messages.envelope import PeerGone
 from ..messages.leadership import FetchLeadership
 from ..messages.metadata import FetchMetadata, MetadataRange, MetadataSnapshot
@@ -159,6 +159,9 @@ class Controller(Actor):
             case FetchLeadership():
                 voters, broadcasts = self.raft.voters.endpoints, self.raft.voters.broadcasts
                 ctx.send(sender, leadership(self.image, message, self.config.cluster_id, voters, broadcasts))
+            case Describe(probe=True):
+                if (written := self.raft.probe_disk(ctx)) is not None:
+                    ctx.send(sender, Described(message.id, ErrorCode.NONE), after=written)
             case Describe():
                 ctx.send(sender, describe(self.image, message, self.config.cluster_id))
             case MetadataQuery():

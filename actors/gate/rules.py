@@ -157,7 +157,7 @@ def _describe(request: Describe, rights: Rights) -> Verdict:
     rights.need_user()
     for name in request.names or ():
         rights.need(Operation.DESCRIBE, TOPIC, name)
-    return Verdict(request)
+    return Verdict(replace(request, probe=False))
 
 
 def _for_each_user(request: Message, rights: Rights) -> Verdict:

@@ -458,6 +458,19 @@ class InvalidCertificate(Part, frozen=True):
     expired: bool  # False: its time has not begun
 
 
+class ControllersProbed(Part, frozen=True):
+    """The ids of the voters of the quorum, by what they did when a broker asked them to flush their disks."""
+
+    flushed: list[int]
+    silent: list[int]  # they have not flushed in time, or the broker cannot reach them
+    down: list[int]  # they have not flushed either, and the brokers in their nodes are fenced
+
+    @property
+    def majority(self) -> bool:
+        """Whether enough voters have flushed for a change of the metadata."""
+        return len(self.flushed) > len(self.silent) + len(self.down)
+
+
 class LogsDescribed(QueryAnswer, frozen=True):
     """The answer to `DescribeLogs`. A requested partition that is not listed has no replica on this broker."""
 
@@ -468,11 +481,12 @@ class LogsDescribed(QueryAnswer, frozen=True):
     usable: int = -1  # free bytes for records on the broker's disk
     hangs: bool = False  # the flush that the request has asked for would wait behind one that hangs
     invalid_certificates: list[InvalidCertificate] = []
+    controllers: ControllersProbed | None = None  # None: not asked for, or the broker runs an earlier release
 
 
 class DescribeLogs(AdminQuery, frozen=True):
     """Asks one broker for the state of its logs for these partitions (None: all). With `probe`, the broker answers only
-    after a flush.
+    after a flush. With `controllers_ms`, it lets the voters flush instead, and waits so long for them.
     """
 
     sent_by = Sender.CLIENT
@@ -480,3 +494,4 @@ class DescribeLogs(AdminQuery, frozen=True):
 
     partitions: list[Partition] | None = None
     probe: bool = False
+    controllers_ms: int = 0

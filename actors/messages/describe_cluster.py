@@ -7,12 +7,16 @@ from .troubles import Trouble
 
 
 class Describe(Message, frozen=True):
-    """Asks any broker to describe brokers, topics and partitions. `names` selects topics; None: all."""
+    """Asks any broker to describe brokers, topics and partitions. `names` selects topics; None: all.
+
+    With `probe`, which only nodes may set, a controller answers after a flush, and only if it votes.
+    """
 
     sent_by = Sender.CLIENT
 
     id: int
     names: list[str] | None = None
+    probe: bool = False
 
 
 class BrokerDescription(Part, frozen=True):

@@ -34,11 +34,12 @@ others tell that leader their epoch, and a controller whose log is from before t
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 
 from msgspec.structs import replace
 
-from ...storage.disk.interface import Generation
+from ...storage.disk.interface import DiskFull, Generation, OutOfDescriptors
 from ...storage.log.log import Log
 from ..errors import ErrorCode
 from ..events.controller import QuorumLeaderElected, QuorumLeaderResigned, VoterSetChanged
@@ -172,6 +173,18 @@ class Raft:
         self._advance_hw(ctx)
         self._leader_state.answer_all(self.hw, ctx)
         return appended.last_offset + 1
+
+    def probe_disk(self, ctx: Context) -> Generation | None:
+        """Write the vote again, so that even an idle disk flushes. No message of the quorum waits for this write.
+        Return its generation; None if this controller could not help to commit a record now.
+        """
+        if not self.votes or self.role == "recovering" or not self.epoch or ctx.lateness.stalls.flush_hangs(ctx.now):
+            return None
+        if self._persisted > ctx.disk.synced:
+            return self._persisted
+        with suppress(DiskFull, OutOfDescriptors):
+            return self._write_state(ctx)
+        return None
 
     def trim(self, base: LogBase) -> None:
         """Let the log start at the end of a durable snapshot. May raise `DiskFull`."""
@@ -343,8 +356,11 @@ class Raft:
     def _persist(self, epoch: int, voted_for: int, ctx: Context, directory_id: str = "") -> None:
         assert epoch >= self.epoch, f"epoch {epoch} after {self.epoch}"
         self.epoch, self.voted_for, self._voted_directory = epoch, voted_for, directory_id
-        state = QuorumState(epoch, voted_for, self.leader, voted_directory=directory_id)
-        self._persisted = quorum_state.write(ctx.disk, state)
+        self._persisted = self._write_state(ctx)
+
+    def _write_state(self, ctx: Context) -> Generation:
+        state = QuorumState(self.epoch, self.voted_for, self.leader, voted_directory=self._voted_directory)
+        return quorum_state.write(ctx.disk, state)
 
     def _unattach(self, epoch: int, ctx: Context, cause: str) -> None:
         """There is no known leader: wait for one to announce itself, or for the election timeout."""

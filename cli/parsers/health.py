@@ -14,7 +14,7 @@ def register(commands: Commands) -> None:
             barnabas health --node 2 --wait 60       until node 2 is ready; it needs `metrics`
         """,
         notes="The exit code is 0 only if the controllers have a majority, and every partition has a leader that\n"
-        "serves, and enough replicas in sync whose disks have room and flush. Each broker flushes once for this.\n"
+        "serves, and enough replicas in sync whose disks have room and flush. Brokers and controllers flush for this.\n"
         "No Kafka listener may have an expired certificate.",
     )
     add_cluster(health)

@@ -28,6 +28,7 @@ from ...actors.messages.admin import (
     ConfigKind,
     ConfigResource,
     ConfigsDescribed,
+    ControllersProbed,
     CreatePartitions,
     CreateTopic,
     DeleteTopic,
@@ -211,6 +212,10 @@ class AdminCore(ClientCore):
 
     def _probe_disk(self, broker: int, timeout: float) -> PendingRequest[bool]:
         return self._query(DescribeLogs(NO_ID, [], probe=True), timeout, lambda answer: not answer.hangs, broker)
+
+    def _probe_controllers(self, broker: int, wait: float, timeout: float) -> PendingRequest[ControllersProbed | None]:
+        query = DescribeLogs(NO_ID, [], controllers_ms=max(1, int(wait * 1000)))
+        return self._query(query, timeout, lambda answer: answer.controllers, broker)
 
     # --- Placement and leaders of partitions
 

@@ -7,9 +7,11 @@ from ...transport.clock import now_and_wall
 
 
 def why_not_ready(node: Node) -> str:
-    """Return a sentence, or nothing if the node's controller knows a leader, and its broker serves and has caught up.
-    A rolling restart may then stop the next node.
+    """Return a sentence, or nothing if no flush hangs, the node's controller knows a leader, and its broker serves and
+    has caught up. A rolling restart may then stop the next node.
     """
+    if node.lateness.stalls.flush_hangs(now_and_wall()[0]):
+        return "a flush of the disk hangs"
     for actor in node.actors.values():
         if isinstance(actor, Controller) and actor.raft.leader < 0:
             return "the controller knows no leader of the controllers"

@@ -90,8 +90,8 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "vote-before-durable": (
         Change(
             "actors.quorum.raft",
-            "=directory_id)\n        self._persisted = quorum_state.write(ctx.disk, state)\n",
-            "=directory_id)\n        quorum_state.write(ctx.disk, state)\n        self._persisted = Generation(0)\n",
+            "        self._persisted = self._write_state(ctx)\n",
+            "        self._write_state(ctx)\n        self._persisted = Generation(0)\n",
         ),
     ),
     "read-uncommitted": (

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.messages.admin import ControllersProbed
 from barnabas.actors.messages.describe_cluster import (
     PartitionDescription,
     TopicDescription,
@@ -85,6 +86,7 @@ class Answers:
 
     def __init__(self, cluster, full, hung=()):
         self.probe_disk = lambda broker, timeout: broker not in hung
+        self.probe_controllers = lambda broker, wait, timeout: None
         self.invalid_certificates = lambda broker, timeout: []
         self.describe_cluster = lambda timeout: cluster
         self.usable_bytes = lambda broker, timeout: int(broker not in full)
@@ -141,6 +143,27 @@ def test_health_names_a_disk_that_hangs(described, monkeypatch, capsys, isr, hun
     monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(Answers(cluster, (), hung)))
     assert main(["health"]) == line.startswith("unhealthy")
     assert line in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("voters", "line"),
+    [
+        (([5, 6], [], [7]), "healthy: 4 of 4 brokers serving, 0 partitions writable"),
+        (([5, 6], [7], []), "0 partitions writable; controller 7 does not flush or answer within 2 s"),
+        (
+            ([5], [6], [7]),
+            "unhealthy: no majority of the controllers can write; controller 6 does not flush or answer within 2 s; "
+            "controller 7 is down",
+        ),
+    ],
+)
+def test_health_needs_a_majority_of_controllers_that_flush(described, monkeypatch, capsys, voters, line):
+    answers = Answers(described, ())
+    # The other brokers run an earlier release.
+    answers.probe_controllers = lambda broker, wait, timeout: ControllersProbed(*voters) if broker == 3 else None
+    monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(answers))
+    assert main(["health"]) == line.startswith("unhealthy")
+    assert capsys.readouterr().out.endswith(line + "\n")
 
 
 @pytest.mark.parametrize(

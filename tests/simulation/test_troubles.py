@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from barnabas.actors.clients.commands import QueryBroker
 from barnabas.actors.controller.troubles import RETURN_MS, Troubles
 from barnabas.actors.events.controller import (
     NodeInTrouble,
@@ -14,6 +15,8 @@ from barnabas.actors.events.controller import (
     QuorumLeaderElected,
     QuorumLeaderResigned,
 )
+from barnabas.actors.messages.admin import ControllersProbed, DescribeLogs
+from barnabas.cluster.monitoring import health
 from barnabas.simulation import lasting_faults
 from barnabas.simulation.network import NEVER, HostileNetwork, NetworkRates, both_ways
 from barnabas.simulation.run import Options, simulate
@@ -143,6 +146,51 @@ def test_a_slow_broker_joins_again_where_it_is_needed():
     assert int(sick[1]) not in cluster.isr(cluster.leader())
     cluster.world.crash(other)
     cluster.produced(limit_ms=30_000)
+
+
+def probe_controllers(cluster: Cluster, within_ms: int) -> ControllersProbed:
+    answers = []
+    cluster.answered = lambda token, answer: answers.append(answer)
+    query = QueryBroker("probe", lambda number: DescribeLogs(number, [], controllers_ms=2_000), broker=1)
+    cluster.world.tell("admin", "admin", query)
+    cluster.until(lambda: bool(answers), within_ms)
+    return answers[0].controllers
+
+
+@pytest.mark.parametrize("places", [[], [0], [1], [2], [0, 1], [0, 2], [1, 2], [0, 1, 2]], ids=str)
+def test_a_probe_finds_the_idle_controllers_whose_disks_hang(places):
+    cluster = Cluster(shape=SEPARATE).begin()
+    cluster.run(5_000)
+    voters, usual = cluster.broker("b1").image.voters, cluster.broker("b1").controllers.endpoints
+    hung = [voters[place] for place in places]
+    for voter in hung:
+        hang(cluster, usual[voter])
+    for _ in range(3):  # also behind the flush of an earlier probe
+        found = probe_controllers(cluster, 2_200 if hung else 200)
+        assert (found.silent, found.down, found.majority) == (hung, [], len(hung) < 2)
+    if found.majority:
+        cluster.produced()
+
+
+def test_a_probe_does_not_wait_for_the_controller_of_a_fenced_node():
+    cluster = Cluster().begin()
+    cluster.world.crash("b3")
+    cluster.run(2_000)
+    assert probe_controllers(cluster, 200) == ControllersProbed([1, 2], [], [3])
+    cluster.world.start("b3")
+    cluster.until(cluster.whole, 10_000)
+    hang(cluster, "b3")
+    assert probe_controllers(cluster, 2_200) == ControllersProbed([1, 2], [3], [])
+
+
+def test_a_node_is_not_ready_while_its_flush_hangs(monkeypatch):
+    cluster = Cluster().begin()
+    node = cluster.world.hosts["b2"].node
+    monkeypatch.setattr(health, "now_and_wall", lambda: (node.now, node.wall))
+    assert health.why_not_ready(node) == ""
+    hang(cluster, "b2")
+    write(cluster, 4)
+    assert health.why_not_ready(node) == "a flush of the disk hangs"
 
 
 def test_one_pause_is_no_trouble():
