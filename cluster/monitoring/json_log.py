@@ -21,7 +21,7 @@ ERRORS = frozenset({
 WARNINGS = frozenset({
     "AccessRefused", "BrokerFencedEvent", "DirectoryNotRemoved", "ExpiryPaused", "FaultsInjected", "LogTailRemoved",
     "MetadataSnapshotSkipped", "PlanRefused", "TopicRefused", "TransactionAborted", "TransactionAbortedInPartition",
-    "TransactionalOffsetsDropped", "CertificateProblem",
+    "TransactionalOffsetsDropped", "CertificateProblem", "NodeInTrouble",
 })  # fmt: skip
 """The events about a failure that the cluster handles itself, or that concerns one client."""
 

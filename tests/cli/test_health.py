@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from barnabas import Cluster
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.events.controller import NodeInTrouble, NodeRecovered
 from barnabas.actors.messages.admin import ControllersProbed
 from barnabas.actors.messages.describe_cluster import (
     PartitionDescription,
@@ -28,7 +29,7 @@ from barnabas.cli.topic_sizes import size_text
 from barnabas.client.errors import NotAuthorized
 from barnabas.cluster import catalogue
 from barnabas.cluster.config.loading import ConfigError, local, parse
-from barnabas.cluster.monitoring.json_log import ERRORS, WARNINGS
+from barnabas.cluster.monitoring.json_log import ERRORS, WARNINGS, level_of
 from support.certificates import Authority
 from support.real_clusters import eventually, home, own_ports
 
@@ -298,6 +299,11 @@ def test_a_container_writes_json_lines_and_serves_metrics(tmp_path):
     assert [line["level"] for line in lines[:2]] == ["warning", "info"]
     [created] = [line for line in lines if line.get("event") == "TopicCreatedEvent"]
     assert (created["level"], created["node"], created["fields"]["name"]) == ("info", 1, "orders")
+
+
+def test_a_node_in_trouble_is_a_warning_and_its_recovery_is_not():
+    assert level_of(NodeInTrouble(node=1, kind="disk", since=0, cause="")) == "warning"
+    assert level_of(NodeRecovered(node=1, cause="")) == "info"
 
 
 def test_the_events_with_a_level_exist():
