@@ -24,6 +24,7 @@ from ISR and ELR, the broker sets the log aside and copies it again from the lea
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
 
@@ -278,13 +279,13 @@ class Broker(Actor):
         """
         if self._caught_up:
             return 0
-        me = self.config.id
-        behind = sum(
-            state.leader != -1 and me in state.original and me not in (*state.isr, *state.offline)
-            for state in self.image.partitions.values()
-        )
+        behind = sum(self._behind())
         self._caught_up = self._serving and not behind
         return behind
+
+    def _behind(self) -> Iterator[bool]:
+        for state in self.image.partitions.values():
+            yield state.leader != -1 and self.me in state.original and self.me not in (*state.isr, *state.offline)
 
     # --- Inputs ---
 
@@ -697,6 +698,8 @@ class Broker(Actor):
             self.retention.tick(ctx)
             self.offline_replicas.tick(ctx)
         self.disk_space.tick(ctx)
+        if not self.lifecycle.fenced and not self._caught_up:
+            self._caught_up = self._serving and not any(self._behind())
         self.majority_watch.tick(ctx)
 
 

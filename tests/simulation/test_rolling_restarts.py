@@ -31,6 +31,16 @@ def test_a_restarted_broker_catches_up_until_it_is_in_sync_and_never_again():
     assert cluster.broker(name).catching_up() == 0
 
 
+def test_a_broker_that_has_been_in_sync_does_not_catch_up_also_if_nobody_asked_then():
+    cluster = Cluster().begin()
+    name = cluster.followers()[0]
+    cluster.world.hosts[name].hung_until = NEVER
+    cluster.produced(limit_ms=8_000)
+    cluster.run(500)
+    assert int(name[1]) not in cluster.isr(cluster.leader())
+    assert cluster.broker(name).catching_up() == 0
+
+
 def test_a_broker_does_not_wait_for_a_partition_without_a_leader():
     cluster = Cluster(shape=Shape(combined=False)).begin()
     first = cluster.followers()[0]
