@@ -258,7 +258,8 @@ class Controller(Actor):
     def _decide(self, message: Request, sender_level: int, ctx: Context) -> ControllerResult:
         match message:
             case AlterPartition():
-                return alter(self.image, message)
+                assert self.troubles is not None
+                return alter(self.image, message, self.troubles.replaced(ctx.now))
             case Register():
                 assert self.registrations is not None
                 return self.registrations.register(message, sender_level, ctx)

@@ -12,6 +12,8 @@ member has reached the high watermark in this leader epoch (P18).
 
 from __future__ import annotations
 
+from collections.abc import Set
+
 from ..errors import ErrorCode
 from ..kernel import Message
 from ..messages.brokers import AlteredPartition, AlterPartition, IsrChange, PartitionsAltered
@@ -23,8 +25,12 @@ from .partition_elections import isr_change
 from .write_queue import ControllerResult
 
 
-def alter(image: MetadataImage, message: AlterPartition) -> ControllerResult:
-    """Decide all proposals of one request. A refused proposal does not affect the others."""
+def alter(image: MetadataImage, message: AlterPartition, replaced: Set[int] = frozenset()) -> ControllerResult:
+    """Decide all proposals of one request. A refused proposal does not affect the others.
+
+    The `replaced` brokers have given way to quicker ones, and join only an ISR that is too small without them. Leaders
+    follow the same rule, but hear of such brokers only with their next heartbeat.
+    """
     error = broker_error(image, message.broker, message.broker_epoch)
     if error is not ErrorCode.NONE:
         return ControllerResult([], reply=lambda: PartitionsAltered(message.id, error, [], leader=image.controller))
@@ -34,7 +40,7 @@ def alter(image: MetadataImage, message: AlterPartition) -> ControllerResult:
         partition = Partition(*change.partition)
         if partition in verdicts:
             continue  # only the first proposal per partition and request counts
-        verdict = _check(image, message.broker, change)
+        verdict = _check(image, message.broker, change, replaced)
         if isinstance(verdict, PartitionChanged):
             records.append(verdict)
         verdicts[partition] = ErrorCode.NONE if isinstance(verdict, PartitionChanged) else verdict
@@ -60,7 +66,7 @@ def broker_error(image: MetadataImage, broker: int, epoch: int) -> ErrorCode:
     return ErrorCode.NONE if epoch == state.epoch else ErrorCode.STALE_BROKER_EPOCH
 
 
-def _check(image: MetadataImage, broker: int, change: IsrChange) -> PartitionChanged | ErrorCode:
+def _check(image: MetadataImage, broker: int, change: IsrChange, replaced: Set[int]) -> PartitionChanged | ErrorCode:
     """Return the change as a record, or an error, or NONE if the proposal changes nothing."""
     state = image.partitions.get(Partition(*change.partition))
     if state is None:
@@ -79,6 +85,8 @@ def _check(image: MetadataImage, broker: int, change: IsrChange) -> PartitionCha
     for member, epoch in change.isr:
         if not _eligible(image, state, member, epoch):
             return ErrorCode.INELIGIBLE_REPLICA
+    if any(member in replaced for member in {*members} - {*state.isr}) and len(state.isr) >= image.min_insync(state):
+        return ErrorCode.INELIGIBLE_REPLICA
     record = isr_change(image, state, members, inherited)
     assert record is not None, f"{change!r} changes {state!r}"
     return record

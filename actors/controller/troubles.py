@@ -66,6 +66,15 @@ class Troubles:
         """Whether all brokers should flush, also idle ones, so that their disks can be compared."""
         return now < self._probing_until
 
+    def replaced(self, now: Millis) -> set[int]:
+        """Return the brokers that have given way to quicker ones, or would have to. A new active controller knows only
+        the latter.
+        """
+        paces = {node: each.pace for node, each in self._reports.items() if self._reports_now(node, now)}
+        stalled = {node: pace for node, pace in paces.items() if pace.lost_ms >= self._patience_ms}
+        outdone = {node for node, slow in stalled.items() if any(pace.outdoes(slow) for pace in paces.values())}
+        return outdone | {node for node, trouble in self.present.items() if trouble.replaced}
+
     def avoided(self, now: Millis) -> set[int]:
         """Return the brokers that must not get their leaderships back yet."""
         return {*self.present, *(node for node, at in self._recovered_at.items() if now - at < RETURN_MS)}

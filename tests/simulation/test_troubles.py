@@ -6,9 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.actors.clients.commands import QueryBroker
+from barnabas.actors.clients.commands import AlterCluster, QueryBroker
 from barnabas.actors.controller.troubles import RETURN_MS, Troubles
 from barnabas.actors.events.controller import (
+    IsrChanged,
     NodeInTrouble,
     NodeRecovered,
     PartitionLeaderChanged,
@@ -146,6 +147,19 @@ def test_a_slow_broker_joins_again_where_it_is_needed():
     assert int(sick[1]) not in cluster.isr(cluster.leader())
     cluster.world.crash(other)
     cluster.produced(limit_ms=30_000)
+
+
+@pytest.mark.parametrize("name", NODES)  # one has the active controller, which resigns
+def test_a_replaced_broker_does_not_join_an_idle_partition_again(name):
+    cluster = Cluster().begin()
+    cluster.made = False
+    cluster.world.tell("admin", "admin", AlterCluster.create_topic("i", "idle", 6, 3, {"min.insync.replicas": "2"}))
+    cluster.until(lambda: cluster.made)
+    cluster.run(1_000)
+    before = len(cluster.told(IsrChanged))
+    hang(cluster, name)
+    write(cluster, 10)
+    assert [len(event.isr) for event in cluster.told(IsrChanged)[before:]] == [2] * 7
 
 
 def probe_controllers(cluster: Cluster, within_ms: int) -> ControllersProbed:
