@@ -8,6 +8,7 @@ transactional ids and schemas come and go (`churn`). Every minute node 2 or node
 
 The tool prints memory, descriptors and disk of each node twice a minute. The exit code is 1 if a record is lost or
 doubled, if a kind of churn mostly fails, or if node 1 or the registry grows by 3 % in the last four ninths of the run.
+A run of less than 6.5 minutes is too short to judge growth, and says so.
 """
 
 from __future__ import annotations
@@ -64,12 +65,12 @@ def sample(cluster: Cluster, minute: float) -> dict[int, int]:
     return memory
 
 
-def growth(sizes: list[int]) -> float:
+def growth(sizes: list[int]) -> float | None:
     """Compare the medians of three samples at both ends of the last part, because single samples have the noise of a
-    failover.
+    failover. Return None if the two ends would share a sample.
     """
-    last = sizes[-max(2, round(len(sizes) * LAST_PART)) :]
-    return median(last[-3:]) / median(last[:3]) - 1
+    last = sizes[len(sizes) - round(len(sizes) * LAST_PART) :]
+    return median(last[-3:]) / median(last[:3]) - 1 if len(last) >= 6 else None
 
 
 def main() -> int:
@@ -96,11 +97,15 @@ def main() -> int:
             thread.join()
     failures = [*ledger.failures(), *churn.failures()]
     print(f"records: {sum(ledger.sent)} written, {sum(ledger.checked)} checked", *churn.summary(), sep="\n")
+    verdict = "passed"
     for node in sorted(memories[0].keys() - set(KILLED)):
         grown = growth([memory[node] for memory in memories])
+        if grown is None:
+            verdict = "records and churn passed; the run was too short to judge growth"
+            break
         print(f"node {node} grew by {grown:.1%} in the last {samples * SAMPLE_S * LAST_PART / 60:.0f} minutes")
         failures += [f"node {node} grows"] * (grown >= MOST_GROWTH)
-    print(*failures or ["passed"], sep="\n")
+    print(*failures or [verdict], sep="\n")
     return 1 if failures else 0
 
 
