@@ -2,7 +2,8 @@
 #
 #   prometheus --config.file prometheus.yml --web.listen-address 127.0.0.1:9090
 #
-# The alerts and the dashboard expect these two job names.
+# The alerts and the dashboard expect these two job names. With `metrics_security`, both jobs need the keys for TLS and
+# the login that docs/guides/monitoring.md shows.
 
 global:
   scrape_interval: 5s
