@@ -28,8 +28,8 @@ from .write_queue import ControllerResult
 def alter(image: MetadataImage, message: AlterPartition, replaced: Set[int] = frozenset()) -> ControllerResult:
     """Decide all proposals of one request. A refused proposal does not affect the others.
 
-    The `replaced` brokers have given way to quicker ones, and join only an ISR that is too small without them. Leaders
-    follow the same rule, but hear of such brokers only with their next heartbeat.
+    The `replaced` brokers have given way to quicker ones, and join only an ISR with too few other members. Leaders
+    hold them back too, but hear of such brokers only with their next heartbeat.
     """
     error = broker_error(image, message.broker, message.broker_epoch)
     if error is not ErrorCode.NONE:
@@ -85,7 +85,7 @@ def _check(image: MetadataImage, broker: int, change: IsrChange, replaced: Set[i
     for member, epoch in change.isr:
         if not _eligible(image, state, member, epoch):
             return ErrorCode.INELIGIBLE_REPLICA
-    if any(member in replaced for member in {*members} - {*state.isr}) and len(state.isr) >= image.min_insync(state):
+    if ({*members} - {*state.isr}) & replaced and len({*state.isr} - replaced) >= image.min_insync(state):
         return ErrorCode.INELIGIBLE_REPLICA
     record = isr_change(image, state, members, inherited)
     assert record is not None, f"{change!r} changes {state!r}"

@@ -149,6 +149,18 @@ def test_a_slow_broker_joins_again_where_it_is_needed():
     cluster.produced(limit_ms=30_000)
 
 
+def test_a_restarted_slow_broker_joins_again_beside_one_that_is_as_slow():
+    cluster = Cluster(shape=SEPARATE).begin()
+    names = cluster.followers()
+    slow(cluster, names, 1_500, 1_500)
+    write(cluster, 8)
+    cluster.world.crash(names[0])
+    write(cluster, 3)
+    cluster.world.start(names[0])
+    write(cluster, 30)
+    assert cluster.whole() and cluster.broker(names[0]).catching_up() == 0
+
+
 @pytest.mark.parametrize("name", NODES)  # one has the active controller, which resigns
 def test_a_replaced_broker_does_not_join_an_idle_partition_again(name):
     cluster = Cluster().begin()
