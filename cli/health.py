@@ -2,6 +2,7 @@
 
 import argparse
 import time
+from itertools import islice
 
 from ..actors.messages.describe_cluster import Described, PartitionDescription, TopicDescription
 from ..client import Admin
@@ -124,7 +125,10 @@ def _check_controllers(
     brokers = [each.broker for each in cluster.brokers if not each.fenced]
     brokers.sort(key=lambda broker: broker in unusable or broker in troubles)
     answers = (admin.probe_controllers(broker, wait=timeout, timeout=2 * timeout) for broker in brokers)
-    voters = next(filter(None, answers), None)
+    voters = None
+    for voters in islice(filter(None, answers), 2):  # the first broker may be cut off from voters that work
+        if voters.majority:
+            break
     if voters is None:
         return {}  # all brokers run an earlier release
     silent = {

@@ -167,6 +167,19 @@ def test_health_needs_a_majority_of_controllers_that_flush(described, monkeypatc
     assert capsys.readouterr().out.endswith(line + "\n")
 
 
+@pytest.mark.parametrize("cut_off", [{1}, {1, 2, 3, 4}])
+def test_health_asks_a_second_broker_if_the_first_reaches_too_few_controllers(described, monkeypatch, cut_off):
+    answers, asked = Answers(described, ()), []
+
+    def probe(broker, wait, timeout):
+        asked.append(broker)
+        return ControllersProbed([5], [6, 7], []) if broker in cut_off else ControllersProbed([5, 6, 7], [], [])
+
+    answers.probe_controllers = probe
+    monkeypatch.setattr(health, "admin_of", lambda _: nullcontext(answers))
+    assert (main(["health"]), asked) == (2 in cut_off, [1, 2])
+
+
 @pytest.mark.parametrize(
     ("known", "serving", "hung", "line"),
     [
