@@ -214,7 +214,7 @@ class AdminCore(ClientCore):
         return self._query(DescribeLogs(NO_ID, [], probe=True), timeout, lambda answer: not answer.hangs, broker)
 
     def _probe_controllers(self, broker: int, wait: float, timeout: float) -> PendingRequest[ControllersProbed | None]:
-        query = DescribeLogs(NO_ID, [], controllers_ms=max(1, int(wait * 1000)))
+        query = DescribeLogs(NO_ID, [], controllers_ms=max(1, int(min(wait, 60) * 1000)))
         return self._query(query, timeout, lambda answer: answer.controllers, broker)
 
     # --- Placement and leaders of partitions
