@@ -60,7 +60,9 @@ def test_a_record_that_a_later_leader_has_committed_survives(seed):
 def test_a_controller_that_ignores_the_report_holds_up_no_write_but_elects_the_older_disk(monkeypatch):
     check = isr_changes._check
     monkeypatch.setattr(
-        isr_changes, "_check", lambda image, broker, change: check(image, broker, replace(change, inherited=None))
+        isr_changes,
+        "_check",
+        lambda image, broker, change, replaced: check(image, broker, replace(change, inherited=None), replaced),
     )
     cluster = Cluster(shape=Shape(combined=False)).begin()
     restore_a_disk_with_abandoned_records(cluster)
