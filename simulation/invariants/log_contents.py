@@ -183,7 +183,7 @@ class LogContentsChecker(Checker):
     def handled(self, world: World, host: Host) -> None:
         replicas = replicas_of(host)
         for copy in self.copies.changed:
-            topic = getattr(replicas.get(copy.partition), "topic", "")
+            topic = getattr(replicas.get(copy.partition) or self.copies.closed.get(copy.partition), "topic", "")
             if topic in WATCHED:
                 self._names[topic, copy.partition.index] = copy.partition
                 self._remember(copy, world)

@@ -162,13 +162,19 @@ class ReplicaLogsChecker(Checker):
             self.changed.append(copy)
 
     def _closed(self, copy: ReplicaLog, life: int) -> None:
-        """A leader may commit records, and then go offline in the same input because it cannot read them."""
+        """A leader may append and commit records, and then go offline in the same input because its disk fails."""
         replica, copy.replica = copy.replica, None
         if replica is not None and copy.leading is not None and copy.life == life and replica.hw > copy.hw:
             self.closed[copy.partition] = replica
             if not copy.blind:
+                history, gone = self.history(copy.partition), ()
                 copy.moved, copy.hw, copy.fresh = (copy.hw, replica.hw), replica.hw, False
-                self._committed(copy, self.history(copy.partition), ())
+                if replica.hw > copy.mirror.end:
+                    changed = copy.mirror.update(self._logical(copy, replica.log, history))
+                    copy.added, gone = changed.added, changed.gone
+                    self._grown(copy, replica, history)
+                    self.changed.append(copy)
+                self._committed(copy, history, gone)
 
     def _forget_removed(self, host: Host, open_here: Mapping[Partition, ReplicaView]) -> None:
         """Forget the replicas that a broker has deleted. If the partition returns to this broker later, the log may
