@@ -26,6 +26,7 @@ from ..messages.groups import GroupHeartbeat, GroupReply, GroupRequest
 from ..messages.offsets import CommitOffsets, DeleteOffsets, FetchOffsets, OffsetsCommitted
 from ..messages.transactions import CommitOffsetsInTransaction, EndOffsets
 from ..metadata.image import MetadataImage
+from ..metadata.internal_topics import TRANSACTIONS
 from ..time_keeper import TimeChange
 from .admin import delete_group, describe, listing, state_of
 from .classic_checks import check_commit
@@ -89,7 +90,6 @@ class GroupCoordinatorShard(Shard):
         self.expiry = OffsetExpiry(self, settings)
         self._protocols = ProtocolSwitch(self, self.classic, self.heartbeats, self._serve)
         self.transactions: TransactionalOffsets | None = None  # None: no transaction has used these groups
-        self._transactions_end = 0  # the end of the last batch that may have ended a transaction
         self._image = image
         self._has_room = room  # whether this broker may take another group
         self._order = Order()  # the highest sequence number of each member, to recognize delayed requests
@@ -192,14 +192,16 @@ class GroupCoordinatorShard(Shard):
 
     def _fetch(self, group: Group, sender: Address, request: FetchOffsets, ctx: Context) -> None:
         """Answer at once with the offsets below the high watermark. Only the sender's own unanswered commit comes
-        first, as on a connection to Kafka. And a stable offset must include every transaction that has ended.
+        first, as on a connection to Kafka. In a cluster with transactions, a stable offset needs a write.
         """
         room = self.log.delayed < MAX_PARKED
-        ending = request.require_stable and self.log.hw < self._transactions_end
-        if ending and not room:
+        stable = request.require_stable and self._image().topic(TRANSACTIONS) is not None
+        if stable and not room:
             reason = f"{MAX_PARKED} answers wait for their commit: try again."
             ctx.send(sender, refusal(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, reason))
-        elif ending or (room and group.name in self._pending_offsets and self.log.owes(sender, OffsetsCommitted)):
+        elif stable:
+            self._transactions(ctx).fetch_stable(group, sender, request, ctx)
+        elif room and group.name in self._pending_offsets and self.log.owes(sender, OffsetsCommitted):
             self.log.reply_when_committed(sender, fetch(group, group.offsets, request), ctx)
         else:
             ctx.send(sender, fetch(group, self._pending_offsets.at_high_watermark(group), request))
@@ -261,8 +263,6 @@ class GroupCoordinatorShard(Shard):
             if error is ErrorCode.NONE:
                 before = self.groups.get(group) or Group(group)
                 self._pending_offsets.appended(before, decision.entries, self.log.end)
-                if before.transactional:
-                    self._transactions_end = self.log.end
                 for entry in decision.entries:
                     self.states.apply(entry)
                 if group not in self.groups:

@@ -27,7 +27,7 @@ from ..events.groups import TransactionalOffsetsDropped
 from ..kernel import Address, Context, Millis
 from ..messages.coordinators import CoordinatorKind
 from ..messages.envelope import Partition
-from ..messages.offsets import CommitOffsets, OffsetsCommitted
+from ..messages.offsets import CommitOffsets, FetchOffsets, OffsetsCommitted
 from ..messages.transactions import (
     CheckTransaction,
     CommitOffsetsInTransaction,
@@ -41,7 +41,7 @@ from ..metadata.internal_topics import MAX_CHANGE_BYTES
 from .classic_checks import check_generation, member_of
 from .classic_group_requests import ClassicGroupRequests
 from .coordinator_result import CoordinatorResult, CoordinatorShard, GroupRequestRefused, refusal
-from .offsets import check_committer, checked_offsets
+from .offsets import check_committer, checked_offsets, fetch
 from .records import EndedKey, EndedValue, Entry, OffsetKey, TransactionalKey, TransactionalValue
 from .settings import GroupCoordinatorSettings
 from .state import Group, GroupStates
@@ -61,6 +61,7 @@ must fit into one batch.
 """
 
 RECORD_BYTES = 128  # of one offset, without its metadata and the name of its group
+NO_PRODUCER = -1
 
 Producer = tuple[str, int]
 """A group and a producer id."""
@@ -206,6 +207,18 @@ class TransactionalOffsets:
                 ctx,
                 lambda ctx: self._expiry.set(producer, Millis(ctx.now + REMEMBER_MS)),
             )
+
+    # --- Stable offsets ---
+
+    def fetch_stable(self, group: Group, sender: Address, request: FetchOffsets, ctx: Context) -> None:
+        """Answer when a record without effect is committed. A replaced coordinator may still have its lease, but it
+        cannot commit. With its outdated offset, a member would compute committed outputs a second time.
+
+        Raises `GroupRequestRefused`.
+        """
+        _check_level(ctx)
+        proof, answer = Entry(EndedKey(group.name, NO_PRODUCER), None), fetch(group, group.offsets, request)
+        self._shard.write(group.name, CoordinatorResult([proof], [(sender, answer)]), ctx, None)
 
     # --- Lost ends ---
 

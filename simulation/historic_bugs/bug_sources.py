@@ -615,6 +615,13 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
             "if partition in unstable and not request.require_stable:",
         ),
     ),
+    "stable-offsets-by-lease": (
+        Change(
+            "actors.groups.transactional_offsets",
+            "CoordinatorResult([proof], [(sender, answer)])",
+            "CoordinatorResult([], [(sender, answer)])",
+        ),
+    ),
     "former-member-commits": (
         Change("actors.groups.transactional_offsets", "        self._check_member(group, request)\n", ""),
     ),

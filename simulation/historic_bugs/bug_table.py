@@ -323,6 +323,12 @@ BUGS = (
         "unstable-offsets", 0, "KIP-447",
         "a new owner gets offsets that an open transaction will change", "T9",
     ),
+    Bug(
+        "stable-offsets-by-lease", 0, "Barnabas 0.3.0",
+        "a replaced coordinator that still has its lease returns an old offset as stable",
+        ("T9",), transactions.a_member_rewinds_at_a_replaced_coordinator, transactions.PipelineStage,
+        rare=True, workload="transactions",
+    ),
     _of_transactions(
         "former-member-commits", 0, "KIP-447",
         "a member that has lost its partitions commits in a transaction", "T9",

@@ -8,13 +8,13 @@ from ...actors.kernel import Message
 from ...actors.messages.envelope import Envelope, Partition
 from ...actors.messages.produce import Produced
 from ...actors.messages.transactions import TransactionAnswer, WriteMarkers
-from ...actors.metadata.internal_topics import TRANSACTIONS, partition_of
+from ...actors.metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS, partition_of
 from ..run import Options
 from ..state_views import PartitionStateView
 from ..swarm import Settings
-from ..transaction_history import OUTPUT, Place
-from ..workloads.transaction_applications import Plan
-from ..workloads.transactions import COORDINATOR_PARTITIONS, Transact, TransactionsWorkload
+from ..transaction_history import INPUT, OUTPUT, PIPELINE, Place
+from ..workloads.transaction_applications import Ending, Plan
+from ..workloads.transactions import COORDINATOR_PARTITIONS, NATIVE, Transact, TransactionsWorkload, WritePlain
 from ..world import NullObserver, World
 from .replication import APART, ScenarioStage
 
@@ -49,8 +49,10 @@ class _Thief(NullObserver):
 class TransactionStage(ScenarioStage):
     """A healthy cluster whose writers do nothing at random. `place` is not at the coordinator of the first writer."""
 
+    scripted = _SCRIPTED
+
     def __init__(self, seed: int = 1) -> None:
-        figures = {"transactions": _SCRIPTED}
+        figures = {"transactions": self.scripted}
         super().__init__(
             seed, Options(shape=APART, faults=False, workloads=(*figures,), figures=figures, converge_s=15)
         )
@@ -78,6 +80,20 @@ class TransactionStage(ScenarioStage):
         self.wait(0.1)
         self.until(lambda: not self.transactions.newest["w1"].busy)
         self.wait(1)
+
+
+class PipelineStage(TransactionStage):
+    """One partition of input, and native producers. Unlike the members, they hear of a new coordinator at once."""
+
+    scripted = _SCRIPTED | {"clients": NATIVE, "partitions": 1}
+
+    def compute(self, ending: Ending) -> None:
+        """Write one input, and let the member that gets it run a transaction."""
+        self.perform(WritePlain(INPUT, 0, 1))
+        self.wait(0.1)
+        for name in ("s1", "s2"):
+            self.perform(Transact(name, Plan(ending=ending)))
+        self.wait(0.15)
 
 
 def a_marker_overtakes_a_verification(stage: TransactionStage) -> None:
@@ -111,3 +127,19 @@ def too_few_replicas_for_a_completion(stage: TransactionStage) -> None:
     stage.wait(0.5)
     stage.forge(stage.owner, stage.coordinator, thief.leave(), reply=True, actor="transactions")
     stage.wait(0.5)
+
+
+def a_member_rewinds_at_a_replaced_coordinator(stage: PipelineStage) -> None:
+    """A member commits at the new coordinator. After an abort it asks the old one, whose lease still lasts."""
+    stage.wait(3)
+    stage.compute("commit")
+    place = (GROUP_OFFSETS, partition_of(PIPELINE, COORDINATOR_PARTITIONS))
+    old = f"b{stage.state(place).leader}"
+    stage.cut([old], stage.controllers)
+    stage.world.hint_gone(stage.active, old)
+    stage.until(lambda: f"b{stage.state(place).leader}" != old)
+    stage.compute("commit")
+    stage.compute("abort")
+    stage.compute("commit")
+    stage.mend()
+    stage.wait(8)

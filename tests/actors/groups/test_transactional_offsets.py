@@ -3,6 +3,7 @@
 import pytest
 
 from barnabas.actors.coordinator.coordinator import MetadataShared
+from barnabas.actors.coordinator.runtime import PATIENCE_MS
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.groups import TransactionalOffsetsDropped
 from barnabas.actors.groups import offsets as plain
@@ -114,6 +115,25 @@ def test_the_end_and_a_stable_offset_wait_for_the_replicas(scene):
     scene.commit()
     assert scene.newest(COORDINATOR, OffsetsEnded).error is NONE
     assert scene.newest("@r/client", OffsetsFetched).offsets[0].offset == 7
+
+
+@pytest.mark.parametrize("used", [False, True])
+def test_a_replaced_coordinator_that_still_has_its_lease_returns_no_stable_offset(scene, used):
+    scene.commit_offset(3)
+    if used:
+        scene.add(7)
+        scene.finish()
+    scene.held = True  # its followers fetch from its successor
+    scene.hear(FetchOffsets(1, "g", -1, [FIRST], require_stable=True), "@r/client")
+    assert scene.newest("@r/client", OffsetsFetched) is None
+    scene.sleep(PATIENCE_MS)
+    assert scene.newest("@r/client", OffsetsFetched).error is ErrorCode.COORDINATOR_NOT_AVAILABLE
+
+
+def test_a_stable_offset_of_an_unknown_group_makes_no_group(scene):
+    assert scene.stable() == -1
+    scene.begin()
+    assert scene.ask(DeleteGroup(1, "g", -1), GroupDeleted).error is ErrorCode.GROUP_ID_NOT_FOUND
 
 
 def test_a_late_end_leaves_the_next_transaction_alone(scene):

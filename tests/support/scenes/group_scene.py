@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TypeVar
 
+from barnabas.actors.coordinator.coordinator import MetadataShared
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_shard import GroupCoordinatorShard
 from barnabas.actors.groups.group_coordinator import GroupCoordinator
@@ -36,6 +37,8 @@ from barnabas.actors.messages.groups import (
     TopicPartitions,
 )
 from barnabas.actors.messages.offsets import CommitOffsets, FetchOffsets, NewOffset, OffsetsCommitted, OffsetsFetched
+from barnabas.actors.metadata.follower import MetadataFollower
+from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.storage.records.batch import iter_headers, patch
 from support.recording import Recording
@@ -87,6 +90,7 @@ class Scene:
         self.ctx.timers.clear()
         self.epoch += 1
         home = TopicName(HOME.topic, GROUP_OFFSETS, 1)
+        self.hear(MetadataShared(MetadataFollower("cluster", None, MetadataImage())))
         self.hear(TopicsMoved(1, True, [home, *self.topics.values()], []))
         self.lease()
         self.hear(TermBegan(GROUP_OFFSETS, HOME, self.epoch, 0, self.end))
