@@ -420,6 +420,10 @@ class GroupCoordinatorShard(Shard):
             ctx.send(sender, refusal(request, ErrorCode.NOT_COORDINATOR, reason))
         return delayed + len(waiting)
 
+    def release(self) -> None:
+        """Let go of the parts that refer to this shard. Otherwise its groups stay until the garbage collector runs."""
+        del self.heartbeats, self.classic, self.expiry, self._protocols, self.transactions
+
     def _refuse(self, delayed: DeferredReply, error: ErrorCode, reason: str, ctx: Context) -> None:
         if delayed.to is not None and isinstance(delayed.what, GroupReply):
             ctx.send(delayed.to, no_longer(delayed.what, error, reason))

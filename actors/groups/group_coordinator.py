@@ -178,6 +178,7 @@ class GroupCoordinator(Coordinator[GroupCoordinatorShard]):
                 cause=cause,
             )
         )
+        shard.release()
 
     def _on_unreadable(self, shard: GroupCoordinatorShard, ctx: Context) -> None:
         name = f"{GROUP_OFFSETS}-{shard.log.partition.index}"

@@ -9,18 +9,22 @@ from barnabas.actors.clients.commands import AlterCluster
 from barnabas.actors.messages.admin import DeleteTopic
 from barnabas.storage.disk import unsynced
 from barnabas.storage.log.tail_cache import KEPT_MS
+from support.scenes.group_scene import Scene
 from support.worlds.cluster_world import NODES, Cluster, lost
 
 
 @pytest.fixture
-def cluster():
+def no_collector():
     gc.disable()
-    try:
-        made = Cluster().begin()
-        made.produced(3)
-        yield made
-    finally:
-        gc.enable()
+    yield
+    gc.enable()
+
+
+@pytest.fixture
+def cluster(no_collector):
+    made = Cluster().begin()
+    made.produced(3)
+    return made
 
 
 def test_the_replicas_of_a_deleted_topic_are_freed_without_the_collector(cluster):
@@ -38,3 +42,11 @@ def test_old_records_and_old_metadata_leave_the_caches_and_are_read_from_the_dis
     assert all(log.tail.covers(0) for log in logs)
     cluster.until(lambda: not any(log.tail.covers(0) for log in logs), 2 * KEPT_MS + 2_000)
     assert lost(cluster) == []
+
+
+def test_the_groups_of_a_former_coordinator_are_freed_without_the_collector(no_collector):
+    scene = Scene()
+    scene.commit_offset(3)
+    states = weakref.ref(scene.shard.states)
+    scene.lose()
+    assert states() is None
