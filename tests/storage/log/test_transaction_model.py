@@ -1,4 +1,4 @@
-"""Whatever happens to a log, readers get the records of committed transactions and no others.
+"""Readers get the records of committed transactions and no others, after any change of the log.
 
 Each seed runs random steps on a log and on a model, which is the plain list of everything that was written. After each
 step a client reads the log, with the log's own last stable offset and aborts.
