@@ -11,12 +11,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ..kernel import Address, Context, Timer
-from ..messages.admin import ControllersProbed, LogsDescribed
+from ..messages.admin import MAX_PROBE_MS, ControllersProbed, LogsDescribed
 from ..messages.describe_cluster import Describe, Described
 from ..metadata.controller_channel import ControllerChannel
 from ..metadata.image import MetadataImage
 
-MAX_WAIT_MS = 60_000  # a probe keeps its place also after its client has left
 MAX_PROBES = 100  # at a time; a further client asks again
 PLACES = 1 << 10  # the id of a request is the number of its probe, times this, plus the place of the voter
 
@@ -56,7 +55,7 @@ class VoterProbes:
             number = ctx.random.getrandbits(40)
             fenced = {voter for voter in image.voters if voter in image.brokers and image.brokers[voter].fenced}
             self._probes[number] = _Probe(client, answer, sorted(image.voters), fenced, set())
-            ctx.set_timer(VoterProbeTimer(number), min(wait_ms, MAX_WAIT_MS))
+            ctx.set_timer(VoterProbeTimer(number), min(wait_ms, MAX_PROBE_MS))
         probe = self._probes[number]
         for place, voter in enumerate(probe.voters):
             if voter not in probe.flushed and voter in self._controllers:

@@ -458,11 +458,15 @@ class InvalidCertificate(Part, frozen=True):
     expired: bool  # False: its time has not begun
 
 
+MAX_PROBE_MS = 60_000
+"""The longest wait for the controllers. A probe keeps its place at the broker also after its client has left."""
+
+
 class ControllersProbed(Part, frozen=True):
     """The ids of the voters of the quorum, by what they did when a broker asked them to flush their disks."""
 
     flushed: list[int]
-    silent: list[int]  # they have not flushed in time, or the broker cannot reach them
+    silent: list[int]  # they have not flushed in time, or have no leader, or the broker cannot reach them
     down: list[int]  # they have not flushed either, and the brokers in their nodes are fenced
 
     @property

@@ -178,7 +178,8 @@ class Raft:
         """Write the vote again, so that even an idle disk flushes. No message of the quorum waits for this write.
         Return its generation; None if this controller could not help to commit a record now.
         """
-        if not self.votes or self.role == "recovering" or not self.epoch or ctx.lateness.stalls.flush_hangs(ctx.now):
+        follows = ctx.now - self._heard_at < self.config.fetch_timeout_ms + ctx.lateness.slack_ms
+        if not self.votes or not (self.leading or follows) or ctx.lateness.stalls.flush_hangs(ctx.now):
             return None
         if self._persisted > ctx.disk.synced:
             return self._persisted

@@ -20,6 +20,7 @@ from ...actors.kernel import Incarnation
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.admin import (
     MAX_PER_REQUEST,
+    MAX_PROBE_MS,
     AdminQuery,
     AdminRequest,
     AlterConfigs,
@@ -214,7 +215,7 @@ class AdminCore(ClientCore):
         return self._query(DescribeLogs(NO_ID, [], probe=True), timeout, lambda answer: not answer.hangs, broker)
 
     def _probe_controllers(self, broker: int, wait: float, timeout: float) -> PendingRequest[ControllersProbed | None]:
-        query = DescribeLogs(NO_ID, [], controllers_ms=max(1, int(min(wait, 60) * 1000)))
+        query = DescribeLogs(NO_ID, [], controllers_ms=max(1, int(min(wait * 1000, MAX_PROBE_MS))))
         return self._query(query, timeout, lambda answer: answer.controllers, broker)
 
     # --- Placement and leaders of partitions

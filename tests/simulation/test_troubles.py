@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import permutations
 from types import SimpleNamespace
 
 import pytest
@@ -196,6 +197,19 @@ def test_a_probe_finds_the_idle_controllers_whose_disks_hang(places):
         assert (found.silent, found.down, found.majority) == (hung, [], len(hung) < 2)
     if found.majority:
         cluster.produced()
+
+
+def test_a_probe_finds_controllers_that_cannot_reach_each_other():
+    cluster = Cluster(shape=SEPARATE).begin()
+    hosts = cluster.broker("b1").controllers.endpoints.values()
+    network = cut(cluster, [])
+    network.cut(list(permutations(hosts, 2)), NEVER)
+    cluster.run(2_000)
+    for _ in range(5):
+        assert probe_controllers(cluster, 2_200).flushed == []
+    network.mend()
+    cluster.produced()
+    assert probe_controllers(cluster, 2_200).majority
 
 
 def test_a_probe_does_not_wait_for_the_controller_of_a_fenced_node():
