@@ -35,7 +35,7 @@ def run_transaction(arguments: argparse.Namespace) -> int:
 
 def run_secure(arguments: argparse.Namespace) -> int:
     need_confluent_kafka()
-    from ..bench.features.secure import run
+    from ..bench.secure import run
 
     return run(arguments)
 

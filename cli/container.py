@@ -23,13 +23,13 @@ from .nodes import run_in_foreground
 from .parsers.container import METRICS
 
 if TYPE_CHECKING:
-    from ..cluster.launch.kafka_environment import Service
+    from ..cluster.container.kafka_environment import Service
 
 
 def run_container(arguments: argparse.Namespace) -> int:
+    from ..cluster.container.container_data import container_service, install_secrets, mounted_volume, prepare_broker
+    from ..cluster.container.registry_environment import read_registry
     from ..cluster.launch.companion import companion
-    from ..cluster.launch.container_data import container_service, install_secrets, mounted_volume, prepare_broker
-    from ..cluster.launch.registry_environment import read_registry
 
     if arguments.make_secrets:
         return _make_secrets(data_of(arguments))
@@ -52,7 +52,7 @@ def run_container(arguments: argparse.Namespace) -> int:
             formatted = prepare_broker(service, data_of(arguments), warn, registry.http)
             [node] = formatted.config.brokers
         else:
-            from ..cluster.launch.container_member import getting_the_vote, native_ports, prepare_member
+            from ..cluster.container.container_member import getting_the_vote, native_ports, prepare_member
 
             interrupt_on_ending_signals()  # it may wait long, and the first process of a container has no defaults
             formatted = prepare_member(service, data_of(arguments), warn)

@@ -22,12 +22,12 @@ from ..cluster.config.addresses import Endpoint, free_ports
 from ..cluster.config.held_ports import HeldPorts
 from ..cluster.config.link_ports import LOOPBACK
 from ..cluster.config.settings import KAFKA_PORT, NO_KAFKA_PORT, ClusterConfig, NodeConfig
+from ..cluster.container.container_data import name_cluster
+from ..cluster.container.kafka_environment import Service, read_service
+from ..cluster.container.kafka_listeners import PROTOCOLS
+from ..cluster.container.kafka_variables import config_name
 from ..cluster.directory.layout import LOG_FILE, ClusterRefused
 from ..cluster.launch.backends import NotPossible
-from ..cluster.launch.container_data import name_cluster
-from ..cluster.launch.kafka_environment import Service, read_service
-from ..cluster.launch.kafka_listeners import PROTOCOLS
-from ..cluster.launch.kafka_variables import config_name
 from ..cluster.launch.readiness import await_metadata
 from ..cluster.launch.start_topics import set_passwords
 from ..transport.endpoints import host_and_port

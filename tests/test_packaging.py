@@ -1,4 +1,4 @@
-"""The structure of the project: the root is the package, its links are complete, and no folder is crowded.
+"""The structure of the project: the root is the package, and its links are complete.
 
 import-linter checks which folder may import which.
 """

@@ -1,1 +1,1 @@
-"""Measures what optional features cost: metrics, the schema registry and security."""
+"""Keeps the earlier paths of three modules of `bench`."""

@@ -21,10 +21,10 @@ from ...cluster.config import jaas
 from ...cluster.config.listeners import PASSWORD_MECHANISMS, preferred_mechanism
 from ...cluster.config.settings import FIRST_USER, Listener, SecurityProtocol
 from ...cluster.config.toml_files import ConfigError
+from ...cluster.container.container_data import container_service
+from ...cluster.container.kafka_environment import Service
+from ...cluster.container.kafka_security import JAAS_OPTION
 from ...cluster.directory.secret_files import SecretFiles
-from ...cluster.launch.container_data import container_service
-from ...cluster.launch.kafka_environment import Service
-from ...cluster.launch.kafka_security import JAAS_OPTION
 from ...cluster.node.login_settings import text_of, tls_settings
 from ...transport.changing_files import UnusableFile
 from ...transport.endpoints import host_and_port

@@ -10,7 +10,7 @@ from typing import Protocol
 from ...actors.errors import ErrorCode
 from ...bench.kafka_connection import KafkaConnection
 from ...cluster.config.toml_files import ConfigError
-from ...cluster.launch.container_data import container_service
+from ...cluster.container.container_data import container_service
 from ...storage.uuids import format_uuid
 from ...transport.kafka.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsTopic
 from ...transport.kafka.messages.create_topics import (

@@ -216,7 +216,7 @@ def _add_metrics(verbs: Commands) -> None:
     metrics.add_argument("--partitions", type=positive, default=1000, metavar="N", help="in all (default: 1000)")
     metrics.add_argument("--topics", type=positive, default=10, metavar="N", help="that share them (default: 10)")
     metrics.add_argument("--seconds", type=seconds, default=20.0, metavar="S", help="of scrapes (default: 20)")
-    metrics.set_defaults(run=on_demand(".bench.features.metrics", "run"))
+    metrics.set_defaults(run=on_demand(".bench.metrics", "run"))
 
 
 def _add_group(verbs: Commands) -> None:
@@ -304,4 +304,4 @@ def _add_registry(verbs: Commands) -> None:
     registry.add_argument("--schemas", type=positive, default=10_000, metavar="N", help="default: 10000")
     registry.add_argument("--seconds", type=seconds, default=5.0, metavar="S", help="of each look-up (default: 5)")
     registry.add_argument("--times", type=positive, default=5, metavar="N", help="starts of each kind (default: 5)")
-    registry.set_defaults(run=on_demand(".bench.features.registry", "run"))
+    registry.set_defaults(run=on_demand(".bench.registry", "run"))

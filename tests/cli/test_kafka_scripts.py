@@ -6,7 +6,7 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.cli.kafka_scripts import api_versions, topics
-from barnabas.cluster.launch.container_data import IMAGE_ROOT
+from barnabas.cluster.container.container_data import IMAGE_ROOT
 from support.real_clusters import own_ports
 
 pytestmark = pytest.mark.xdist_group("kafka_scripts")

@@ -66,6 +66,11 @@ RELEASE_0_2 = {
     "testing.container": "KafkaContainer",
     "transport.errors": "PortTaken",
 }
+MOVED = {
+    ("bench.features", "bench"): "metrics registry secure",
+    ("cluster.launch", "cluster.container"): "container_data container_member first_contact kafka_environment "
+    "kafka_listeners kafka_quorum kafka_security kafka_variables registry_environment",
+}
 RENAMED = {"Formatted": "FormattedCluster", "Way": "ProxiedLink"}
 
 
@@ -75,6 +80,14 @@ def test_a_released_path_leads_to_the_class_of_today(paths):
         for name in names.split():
             found = getattr(import_module(f"barnabas.{module}"), name)
             assert found.__name__ == RENAMED.get(name, name.replace("Picture", "Description"))
+
+
+def test_a_moved_module_offers_its_names_at_its_earlier_path():
+    for packages, modules in MOVED.items():
+        for module in modules.split():
+            earlier, present = (import_module(f"barnabas.{package}.{module}") for package in packages)
+            assert earlier.__all__
+            assert [name for name in earlier.__all__ if getattr(earlier, name) is not getattr(present, name)] == []
 
 
 @pytest.mark.parametrize("release", ["0.1.0", "0.2.0", "0.3.0"])

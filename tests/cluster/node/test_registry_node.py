@@ -23,6 +23,7 @@ from barnabas.cli.chaos.scenario import ClusterPart, RandomPart, Scenario
 from barnabas.cli.main import main
 from barnabas.cluster.config.loading import ConfigError, local, parse
 from barnabas.cluster.config.overrides import with_registry
+from barnabas.cluster.container.registry_environment import read_registry
 from barnabas.cluster.directory.event_file import Tails
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, Listener, read_formatted
@@ -30,7 +31,6 @@ from barnabas.cluster.directory.process_registry import living
 from barnabas.cluster.directory.process_registry import record as record_process
 from barnabas.cluster.faults.injector import FaultInjector, NodeFault
 from barnabas.cluster.launch.backends import NotPossible
-from barnabas.cluster.launch.registry_environment import read_registry
 from barnabas.cluster.launch.scaling import added, removed, stopped
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import stop
@@ -345,6 +345,6 @@ def test_a_container_keeps_its_schemas_in_the_volume_of_its_broker_and_its_nodes
 
 @pytest.mark.long
 def test_the_benchmark_finds_every_schema_that_it_wrote(command, monkeypatch):
-    monkeypatch.setattr("barnabas.bench.features.registry.Cluster", partial(Cluster, 1))
+    monkeypatch.setattr("barnabas.bench.registry.Cluster", partial(Cluster, 1))
     report = json.loads(command("bench", "registry", "--schemas", 20, "--seconds", 0.2, "--times", 1, "--json"))
     assert min(report["by_id"]["per_s"], report["by_schema"]["per_s"]) > 0

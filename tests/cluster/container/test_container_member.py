@@ -15,15 +15,15 @@ from barnabas.actors.quorum.voters import Voter
 from barnabas.cli.main import main
 from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.cluster.config.toml_files import ConfigError
+from barnabas.cluster.container import first_contact
+from barnabas.cluster.container.container_data import install_secrets, prepare_broker
+from barnabas.cluster.container.container_member import native_ports, prepare_member
+from barnabas.cluster.container.kafka_environment import read_service
+from barnabas.cluster.container.kafka_quorum import PORT_SHIFT
+from barnabas.cluster.container.registry_environment import read_registry
 from barnabas.cluster.directory.formatting import make_identity
 from barnabas.cluster.directory.layout import ClusterRefused
-from barnabas.cluster.launch import first_contact
-from barnabas.cluster.launch.container_data import install_secrets, prepare_broker
-from barnabas.cluster.launch.container_member import native_ports, prepare_member
-from barnabas.cluster.launch.kafka_environment import read_service
-from barnabas.cluster.launch.kafka_quorum import PORT_SHIFT
 from barnabas.cluster.launch.quorum_recovery import replace_metadata
-from barnabas.cluster.launch.registry_environment import read_registry
 from barnabas.storage.disk.real import RealDisk
 from barnabas.storage.identity import DirectoryIdentity
 from support.real_clusters import eventually, home, own_ports

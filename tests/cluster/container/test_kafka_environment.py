@@ -13,10 +13,10 @@ from barnabas.actors.metadata.broker_config_table import TABLE
 from barnabas.cluster.config.addresses import parse_address
 from barnabas.cluster.config.loading import ConfigError, local
 from barnabas.cluster.config.settings import Topic
+from barnabas.cluster.container.container_data import IMAGE_ROOT, mounted_properties, mounted_volume, prepare_broker
+from barnabas.cluster.container.kafka_environment import read_service
 from barnabas.cluster.directory.formatting import format_cluster
 from barnabas.cluster.directory.layout import ClusterRefused, Listener
-from barnabas.cluster.launch.container_data import IMAGE_ROOT, mounted_properties, mounted_volume, prepare_broker
-from barnabas.cluster.launch.kafka_environment import read_service
 from support.real_clusters import own_ports
 
 HOST = socket.gethostname()

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from barnabas.cluster.config import jaas
 from barnabas.cluster.config.loading import ConfigError
-from barnabas.cluster.launch.container_data import IMAGE_ROOT, container_service
-from barnabas.cluster.launch.registry_environment import read_registry
+from barnabas.cluster.container.container_data import IMAGE_ROOT, container_service
+from barnabas.cluster.container.registry_environment import read_registry
 from support.certificates import Authority, TokenIssuer
 
 PLAIN = (
