@@ -167,7 +167,8 @@ class ReplicaLogsChecker(Checker):
         if replica is not None and copy.leading is not None and copy.life == life and replica.hw > copy.hw:
             self.closed[copy.partition] = replica
             if not copy.blind:
-                history, gone = self.history(copy.partition), ()
+                history = self.history(copy.partition)
+                gone: tuple[Line, ...] = ()
                 copy.moved, copy.hw, copy.fresh = (copy.hw, replica.hw), replica.hw, False
                 if replica.hw > copy.mirror.end:
                     changed = copy.mirror.update(self._logical(copy, replica.log, history))

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import os
 import re
-import time
+import threading
 
 import pytest
 from msgspec.structs import replace
 
 from barnabas.actors.clients.commands import Failure, Why
 from barnabas.actors.clients.consumer_callbacks import Chunk
+from barnabas.simulation import watchdog
 from barnabas.simulation.moves.disks import SlowDisk
 from barnabas.simulation.moves.processes import Stopped
 from barnabas.simulation.moves.storage_corruption import WipedDisk, known_by
@@ -120,9 +121,30 @@ def test_a_run_in_which_time_stands_still_is_ended() -> None:
     assert report.violations[0].startswith("livelock at 2.000000 s")
 
 
-def test_a_run_that_never_comes_back_is_ended() -> None:
+class ProcessorClock:
+    """The watchdog's clock. It stands still until the test says that the run is busy."""
+
+    def __init__(self) -> None:
+        self.busy, self.seconds, self.looks = False, 0.0, threading.Semaphore(0)
+
+    def process_time(self) -> float:
+        if self.busy:
+            self.seconds += 1
+            self.looks.release()
+        return self.seconds
+
+
+@pytest.fixture
+def processor(monkeypatch) -> ProcessorClock:
+    clock = ProcessorClock()
+    monkeypatch.setattr(watchdog, "time", clock)
+    return clock
+
+
+def test_a_run_that_never_comes_back_is_ended(processor) -> None:
     def never_return(simulation: Simulation) -> None:
         def spin() -> None:
+            processor.busy = True
             while True:
                 pass
 
@@ -132,20 +154,21 @@ def test_a_run_that_never_comes_back_is_ended() -> None:
     assert report.violations[0].startswith("watchdog at 2.000000 s")
 
 
-def test_to_read_all_that_a_run_has_written_may_take_longer_than_that() -> None:
+def test_to_read_all_that_a_run_has_written_may_take_longer_than_that(processor) -> None:
     """Found by seed 54: 18,718 writes in segments of 4 KiB. Each log is read twice, and simulated time must not pass
     meanwhile.
     """
 
     def reads_long(simulation: Simulation) -> None:
         def spin(world: World) -> None:
-            until = time.process_time() + 1.5
-            while time.process_time() < until:
-                pass
+            processor.busy = True
+            for _ in range(3):  # the watchdog would end the run at its second look
+                assert processor.looks.acquire(timeout=60)
+            processor.busy = False
 
         simulation.judge.at_rest = spin  # type: ignore[method-assign]
 
-    options = Options(shape=LITTLE, faults=False, workloads=(), slowest=1.0, on_start=reads_long)
+    options = Options(shape=LITTLE, faults=False, workloads=(), slowest=0.5, on_start=reads_long)
     assert simulate(1, 3, options).violations == []
 
 
