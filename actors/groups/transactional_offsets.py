@@ -61,7 +61,9 @@ must fit into one batch.
 """
 
 RECORD_BYTES = 128  # of one offset, without its metadata and the name of its group
-NO_PRODUCER = -1
+
+PROOF = Entry(EndedKey("", -1), None)
+"""A record without effect. It has no text of a client, and compaction keeps one copy."""
 
 Producer = tuple[str, int]
 """A group and a producer id."""
@@ -211,14 +213,14 @@ class TransactionalOffsets:
     # --- Stable offsets ---
 
     def fetch_stable(self, group: Group, sender: Address, request: FetchOffsets, ctx: Context) -> None:
-        """Answer when a record without effect is committed. A replaced coordinator may still have its lease, but it
+        """Answer when a new `PROOF` is committed. A replaced coordinator may still have its lease, but it
         cannot commit. With its outdated offset, a member would compute committed outputs a second time.
 
         Raises `GroupRequestRefused`.
         """
         _check_level(ctx)
-        proof, answer = Entry(EndedKey(group.name, NO_PRODUCER), None), fetch(group, group.offsets, request)
-        self._shard.write(group.name, CoordinatorResult([proof], [(sender, answer)]), ctx, None)
+        answer = fetch(group, group.offsets, request)
+        self._shard.write(group.name, CoordinatorResult([PROOF], [(sender, answer)]), ctx, None)
 
     # --- Lost ends ---
 

@@ -618,7 +618,7 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "stable-offsets-by-lease": (
         Change(
             "actors.groups.transactional_offsets",
-            "CoordinatorResult([proof], [(sender, answer)])",
+            "CoordinatorResult([PROOF], [(sender, answer)])",
             "CoordinatorResult([], [(sender, answer)])",
         ),
     ),

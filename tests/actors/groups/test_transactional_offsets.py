@@ -130,6 +130,13 @@ def test_a_replaced_coordinator_that_still_has_its_lease_returns_no_stable_offse
     assert scene.newest("@r/client", OffsetsFetched).error is ErrorCode.COORDINATOR_NOT_AVAILABLE
 
 
+def test_the_proof_for_a_stable_offset_has_no_text_of_the_client(scene):
+    before = len(scene.batches)
+    scene.ask(FetchOffsets(1, "reader" * 10, -1, [FIRST], require_stable=True), OffsetsFetched)
+    [(_, _, proof)] = scene.batches[before:]
+    assert b"reader" not in proof
+
+
 def test_a_stable_offset_of_an_unknown_group_makes_no_group(scene):
     assert scene.stable() == -1
     scene.begin()
