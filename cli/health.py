@@ -132,7 +132,7 @@ def _check_controllers(
     if voters is None:
         return {}  # all brokers run an earlier release
     silent = {
-        voter: troubles.get(voter, f"controller {voter} has no leader, or does not flush within {timeout:g} s")
+        voter: troubles.get(voter, f"controller {voter} has no leader, or does not flush or reply in {timeout:g} s")
         for voter in voters.silent
     }
     if not voters.majority:

@@ -150,11 +150,14 @@ def test_health_names_a_disk_that_hangs(described, monkeypatch, capsys, isr, hun
     ("voters", "line"),
     [
         (([5, 6], [], [7]), "healthy: 4 of 4 brokers serving, 0 partitions writable"),
-        (([5, 6], [7], []), "0 partitions writable; controller 7 has no leader, or does not flush within 2 s"),
+        (
+            ([5, 6], [7], []),
+            "0 partitions writable; controller 7 has no leader, or does not flush or reply in 2 s",
+        ),
         (
             ([5], [6], [7]),
             "unhealthy: no majority of the controllers can write; "
-            "controller 6 has no leader, or does not flush within 2 s; controller 7 is down",
+            "controller 6 has no leader, or does not flush or reply in 2 s; controller 7 is down",
         ),
     ],
 )
