@@ -6,7 +6,7 @@ objects of the application. An actor returns them with the outcome and never loo
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
@@ -132,13 +132,14 @@ class Start(NamedTuple):
 
 class Assignment(NamedTuple):
     """A partition to read. Each chunk repeats `generation`, so that the application recognises chunks from before a
-    seek.
+    seek. `leader_epoch` was committed with the start offset: an earlier leader may lack that offset.
     """
 
     topic: str
     partition: int
     start: Start
     generation: int = 0
+    leader_epoch: int = -1
 
 
 class Assign(ClientCommand, frozen=True):
@@ -220,6 +221,7 @@ class Membership(NamedTuple):
     epoch: int
     instance: str
     partitions: dict[tuple[str, int], Partition]
+    leader_epochs: Mapping[tuple[str, int], int] = {}
 
 
 class ReadMembership(ClientCommand, frozen=True):

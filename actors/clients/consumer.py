@@ -75,6 +75,7 @@ class _Reader:
         "generation",
         "hw",
         "index",
+        "leader_epoch",
         "not_before",
         "partition",
         "position",
@@ -83,11 +84,12 @@ class _Reader:
         "topic",
     )
 
-    def __init__(self, topic: str, index: int, start: Start, generation: int) -> None:
+    def __init__(self, topic: str, index: int, start: Start, generation: int, leader_epoch: int = -1) -> None:
         self.topic = topic
         self.index = index
         self.start = start
         self.generation = generation  # tells chunks from before a seek or a new assignment from current ones
+        self.leader_epoch = leader_epoch  # see `Assignment`
         self.partition: Partition | None = None  # None: the topic is not known
         self.position: int | None = None  # None: the start offset is not known yet
         self.request_id: int | None = None  # the only request whose answer counts
@@ -210,7 +212,7 @@ class ConsumerActor(Actor):
         for place, a in wanted.items():
             known = self._readers.get(place)
             if known is None or known.generation != a.generation:
-                reader = self._readers[place] = _Reader(a.topic, a.partition, a.start, a.generation)
+                reader = self._readers[place] = _Reader(a.topic, a.partition, a.start, a.generation, a.leader_epoch)
                 fresh.append(reader)
         topics = dict.fromkeys(reader.topic for reader in fresh)
         self.leadership.want_all(topics, ctx)
@@ -289,6 +291,7 @@ class ConsumerActor(Actor):
 
     def _await_new_topic(self, reader: _Reader) -> None:
         reader.deleted, reader.partition, reader.position, reader.hw = True, None, None, -1
+        reader.leader_epoch = -1
 
     def _on_unknown_topic(self, topic: str) -> None:
         if not self.leadership.answered_about(topic):
@@ -455,6 +458,9 @@ class ConsumerActor(Actor):
 
     def _refused(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
         error = answer.error
+        beyond = reader.position is not None and reader.position > answer.hw
+        if error is ErrorCode.OFFSET_OUT_OF_RANGE and beyond and answer.leader_epoch < reader.leader_epoch:
+            error = ErrorCode.NOT_LEADER_OR_FOLLOWER  # it is replaced, and does not know that yet (KIP-320)
         if error is ErrorCode.OFFSET_OUT_OF_RANGE:
             self._out_of_range(reader, answer, ctx)
         elif answer.leader >= 0 and self.leadership.hint(answer.partition, answer.leader, answer.leader_epoch):

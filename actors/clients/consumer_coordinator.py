@@ -216,7 +216,9 @@ class ConsumerCoordinator:
     def membership(self) -> Membership:
         member = self.member
         partitions = dict(self._reported_partitions)
-        return Membership(self._discovery.group, member.member, member.epoch, member.settings.instance, partitions)
+        epochs = {place: self._leadership.epoch(partition) for place, partition in partitions.items()}
+        group, instance = self._discovery.group, member.settings.instance
+        return Membership(group, member.member, member.epoch, instance, partitions, epochs)
 
     def _on_commit_result(self, token: object, failure: Failure | None) -> None:
         if token is not None:
@@ -390,17 +392,17 @@ class ConsumerCoordinator:
 
     def _start_reading(self, partitions: Sequence[Partition], answer: OffsetsFetched | None, ctx: Context) -> None:
         kept = [] if answer is None else [part for part in answer.offsets if part.error is ErrorCode.NONE]
-        committed = {part.partition: part.offset for part in kept}
+        committed = {part.partition: part for part in kept}
         unknown = [partition for partition in partitions if self._waits(partition) and partition not in committed]
         given: list[AssignedPartition] = []
         for partition in partitions:
             if not self._waits(partition) or partition not in committed:
                 continue
-            offset = committed[partition]
+            offset, epoch = committed[partition].offset, committed[partition].leader_epoch
             start = Start(offset) if offset >= 0 else self.settings.start
             self._generation -= 1  # negative, because the application counts its own generations upwards
             topic, index = self._name(partition)
-            self._assignments[partition] = Assignment(topic, index, start, self._generation)
+            self._assignments[partition] = Assignment(topic, index, start, self._generation, epoch)
             self._reported_partitions[topic, index] = partition
             given.append(AssignedPartition(topic, index, start, self._generation))
         if given:

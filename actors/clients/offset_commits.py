@@ -117,7 +117,8 @@ class OffsetCommitQueue:
         if commit.attempt and ctx.now < self._retry_at:
             return
         self._last_id += 1
-        offsets = [NewOffset(partition, offset, -1, note) for partition, (offset, note) in commit.offsets.items()]
+        epoch = self._discovery.leadership.epoch
+        offsets = [NewOffset(at, offset, epoch(at), note) for at, (offset, note) in commit.offsets.items()]
         sent = self._member.commit(self._last_id, offsets, ctx)
         commit.number = self._last_id if sent else 0
         commit.attempt += 1

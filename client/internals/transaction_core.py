@@ -123,7 +123,10 @@ class TransactionCore:
                 return
             if refusal is not None and member.epoch == epoch:
                 raise refusal
-            offsets = [NewOffset(member.partitions[at], offset) for at, offset in positions.offsets.items()]
+            offsets = [
+                NewOffset(member.partitions[at], offset, member.leader_epochs[at])
+                for at, offset in positions.offsets.items()
+            ]
             name, epoch = self._core._transactional_id, member.epoch
             request = CommitOffsetsInTransaction(
                 0, member.group, -1, name, -1, -1, member.member, epoch, offsets, member.instance, add=True

@@ -67,8 +67,8 @@ class KafkaConsumer(KafkaClient):
         match message:
             case Assign(assignments):
                 self.positions.clear()
-                for topic, index, start, generation in assignments:
-                    self.read((topic, index), generation, start.offset)
+                for each in assignments:
+                    self.read((each.topic, each.partition), each.generation, each.start.offset)
                 self.proceed()
             case LookUp(token, queries):
                 spawn(self._look_up(token, {(topic, index): timestamp for topic, index, timestamp in queries}))
