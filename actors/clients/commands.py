@@ -17,6 +17,7 @@ from ..messages.admin import AdminQuery, AdminRequest, CreateTopic
 from ..messages.envelope import Partition
 from ..messages.groups import GroupRequest
 from ..messages.transactions import TransactionRequest
+from .read_epochs import ReadEpochs
 from .record_columns import RecordColumns
 
 if TYPE_CHECKING:
@@ -132,14 +133,14 @@ class Start(NamedTuple):
 
 class Assignment(NamedTuple):
     """A partition to read. Each chunk repeats `generation`, so that the application recognises chunks from before a
-    seek. `leader_epoch` was committed with the start offset: an earlier leader may lack that offset.
+    seek. A member of a group has `epochs`, to which the consumer adds what it reads.
     """
 
     topic: str
     partition: int
     start: Start
     generation: int = 0
-    leader_epoch: int = -1
+    epochs: ReadEpochs | None = None
 
 
 class Assign(ClientCommand, frozen=True):
@@ -221,7 +222,7 @@ class Membership(NamedTuple):
     epoch: int
     instance: str
     partitions: dict[tuple[str, int], Partition]
-    leader_epochs: Mapping[tuple[str, int], int] = {}
+    epochs: Mapping[tuple[str, int], ReadEpochs] = {}
 
 
 class ReadMembership(ClientCommand, frozen=True):

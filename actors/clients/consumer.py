@@ -44,6 +44,12 @@ from .consumer_callbacks import Chunk, ConsumerCallbacks, ConsumerDescription, C
 from .leadership_cache import LeadershipCache, backoff_ms, denied_topics
 from .offset_lookup import LookupDue, OffsetLookup, OffsetLookupRequest, OffsetLookupResult
 from .offset_queries import OffsetQueries
+from .read_epochs import ReadEpochs
+
+DOUBT_MS = 10_000
+"""How long a consumer waits for the leader epoch of a committed offset. With the defaults, a replaced leader's lease
+ends earlier. Offsets that were copied from another cluster may name an epoch that never comes.
+"""
 
 MAX_CORRUPT = 5  # corrupt answers in a row, before the consumer stops reading the partition
 
@@ -71,11 +77,12 @@ class _Reader:
         "attempt",
         "corrupt",
         "deleted",
+        "doubt_until",
+        "epochs",
         "failed",
         "generation",
         "hw",
         "index",
-        "leader_epoch",
         "not_before",
         "partition",
         "position",
@@ -84,12 +91,13 @@ class _Reader:
         "topic",
     )
 
-    def __init__(self, topic: str, index: int, start: Start, generation: int, leader_epoch: int = -1) -> None:
+    def __init__(self, topic: str, index: int, start: Start, generation: int, epochs: ReadEpochs | None = None) -> None:
         self.topic = topic
         self.index = index
         self.start = start
         self.generation = generation  # tells chunks from before a seek or a new assignment from current ones
-        self.leader_epoch = leader_epoch  # see `Assignment`
+        self.epochs = epochs
+        self.doubt_until: int | None = None
         self.partition: Partition | None = None  # None: the topic is not known
         self.position: int | None = None  # None: the start offset is not known yet
         self.request_id: int | None = None  # the only request whose answer counts
@@ -99,6 +107,14 @@ class _Reader:
         self.not_before = Millis(0)
         self.attempt = 0
         self.corrupt = 0  # the corrupt answers in a row
+
+    def doubts(self, answer: ConsumedPartition, now: Millis) -> bool:
+        """Whether this leader may lack the position only because it is replaced, and does not know that yet."""
+        if self.epochs is None or self.position is None or self.epochs.at(self.position) <= answer.leader_epoch:
+            return False
+        if self.doubt_until is None:
+            self.doubt_until = now + DOUBT_MS
+        return now < self.doubt_until
 
 
 class ConsumerActor(Actor):
@@ -212,7 +228,7 @@ class ConsumerActor(Actor):
         for place, a in wanted.items():
             known = self._readers.get(place)
             if known is None or known.generation != a.generation:
-                reader = self._readers[place] = _Reader(a.topic, a.partition, a.start, a.generation, a.leader_epoch)
+                reader = self._readers[place] = _Reader(a.topic, a.partition, a.start, a.generation, a.epochs)
                 fresh.append(reader)
         topics = dict.fromkeys(reader.topic for reader in fresh)
         self.leadership.want_all(topics, ctx)
@@ -291,7 +307,6 @@ class ConsumerActor(Actor):
 
     def _await_new_topic(self, reader: _Reader) -> None:
         reader.deleted, reader.partition, reader.position, reader.hw = True, None, None, -1
-        reader.leader_epoch = -1
 
     def _on_unknown_topic(self, topic: str) -> None:
         if not self.leadership.answered_about(topic):
@@ -453,14 +468,15 @@ class ConsumerActor(Actor):
             if header.count and not header.is_control and not skipped:
                 chunk.batches.append(data[at : at + header.size])
                 chunk.size += header.size
+            if reader.epochs is not None:
+                reader.epochs.add(header.leader_epoch, header.base_offset + 1, end)
             chunk.next = end
         return chunk
 
     def _refused(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
         error = answer.error
-        beyond = reader.position is not None and reader.position > answer.hw
-        if error is ErrorCode.OFFSET_OUT_OF_RANGE and beyond and answer.leader_epoch < reader.leader_epoch:
-            error = ErrorCode.NOT_LEADER_OR_FOLLOWER  # it is replaced, and does not know that yet (KIP-320)
+        if error is ErrorCode.OFFSET_OUT_OF_RANGE and reader.doubts(answer, ctx.now):
+            error = ErrorCode.NOT_LEADER_OR_FOLLOWER
         if error is ErrorCode.OFFSET_OUT_OF_RANGE:
             self._out_of_range(reader, answer, ctx)
         elif answer.leader >= 0 and self.leadership.hint(answer.partition, answer.leader, answer.leader_epoch):

@@ -12,7 +12,7 @@ while this actor's thread still sends heartbeats. When the application polls aga
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 
@@ -23,7 +23,7 @@ from ..kernel import Context, Message, Timer, node_of
 from ..messages.coordinators import CoordinatorsFound
 from ..messages.envelope import Partition
 from ..messages.groups import GroupHeartbeatDone, GroupReply, Plan, PlanTask
-from ..messages.offsets import FetchOffsets, OffsetsCommitted, OffsetsFetched
+from ..messages.offsets import FetchOffsets, NewOffset, OffsetsCommitted, OffsetsFetched
 from .commands import (
     AskCoordinator,
     Assignment,
@@ -41,6 +41,7 @@ from .coordinator_requests import CoordinatorRequests
 from .group_member import GroupMember, MemberSettings
 from .leadership_cache import LeadershipCache
 from .offset_commits import CommitDue, OffsetCommitQueue
+from .read_epochs import ReadEpochs
 
 RELEASE_MS = 10_000
 """How long the last commit of a revoked partition may take. After that the member gives the partition up without it."""
@@ -155,6 +156,7 @@ class ConsumerCoordinator:
         self._reported_partitions: dict[
             tuple[str, int], Partition
         ] = {}  # the partitions that the application regards as its own
+        self._epochs: defaultdict[Partition, ReadEpochs] = defaultdict(ReadEpochs)  # of the reported partitions
         self._commits = OffsetCommitQueue(self.member, link, self._name, callbacks.committed)
         self._generation = 0
         self._idle = False  # the member left because the application did not poll
@@ -192,7 +194,13 @@ class ConsumerCoordinator:
             self._reported_partitions.pop(place) for place in command.places if place in self._reported_partitions
         ]
         named = {partition: self._name(partition) for partition in partitions}
-        offsets = {partition: (command.offsets[at], "") for partition, at in named.items() if at in command.offsets}
+        offsets = {
+            partition: self._new_offset(partition, command.offsets[at], "")
+            for partition, at in named.items()
+            if at in command.offsets
+        }
+        for partition in partitions:
+            self._epochs.pop(partition, None)
         if offsets:
             self._commits.add(None, offsets, RELEASE_MS, ctx, partitions)
         else:
@@ -200,23 +208,26 @@ class ConsumerCoordinator:
 
     def commit(self, command: CommitPositions, ctx: Context) -> None:
         """Commit the positions up to which the application has read."""
-        offsets: dict[Partition, tuple[int, str]] = {}
+        offsets: dict[Partition, NewOffset] = {}
         for place, position in command.offsets.items():
             partition = self._reported_partitions.get(place)
             if partition is None:
                 sentence = f"{place[0]}-{place[1]} is not assigned to this consumer: it cannot commit an offset there"
                 self._on_commit_result(command.token, Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH))
                 return
-            offsets[partition] = position
+            offsets[partition] = self._new_offset(partition, *position)
         if offsets:
             self._commits.add(command.token, offsets, command.timeout_ms, ctx)
         else:
             self._on_commit_result(command.token, None)
 
+    def _new_offset(self, partition: Partition, offset: int, metadata: str) -> NewOffset:
+        return NewOffset(partition, offset, self._epochs[partition].at(offset), metadata)
+
     def membership(self) -> Membership:
         member = self.member
         partitions = dict(self._reported_partitions)
-        epochs = {place: self._leadership.epoch(partition) for place, partition in partitions.items()}
+        epochs = {place: self._epochs[partition] for place, partition in partitions.items()}
         group, instance = self._discovery.group, member.settings.instance
         return Membership(group, member.member, member.epoch, instance, partitions, epochs)
 
@@ -228,7 +239,7 @@ class ConsumerCoordinator:
         """The application continues one of its partitions at another offset."""
         partition = self._reported_partitions.get((topic, index))
         if partition is not None and partition in self._assignments:
-            self._assignments[partition] = Assignment(topic, index, start, generation)
+            self._assignments[partition] = Assignment(topic, index, start, generation, self._epochs[partition])
 
     def look_up(self, command: LookUpCommitted, ctx: Context) -> None:
         """Ask the coordinator for the committed offsets of the group."""
@@ -351,7 +362,7 @@ class ConsumerCoordinator:
         self._stop_reading(partitions, ctx)
         places = [place for place, partition in self._reported_partitions.items() if partition in set(partitions)]
         for place in places:
-            del self._reported_partitions[place]
+            self._epochs.pop(self._reported_partitions.pop(place), None)
         sentence = f"the group assigned these partitions to other members: {reason}"
         failure = Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH)
         self._commits.drop(failure)
@@ -398,11 +409,13 @@ class ConsumerCoordinator:
         for partition in partitions:
             if not self._waits(partition) or partition not in committed:
                 continue
-            offset, epoch = committed[partition].offset, committed[partition].leader_epoch
+            offset = committed[partition].offset
+            epochs = self._epochs[partition] = ReadEpochs()
+            epochs.add(committed[partition].leader_epoch, offset, offset)
             start = Start(offset) if offset >= 0 else self.settings.start
             self._generation -= 1  # negative, because the application counts its own generations upwards
             topic, index = self._name(partition)
-            self._assignments[partition] = Assignment(topic, index, start, self._generation, epoch)
+            self._assignments[partition] = Assignment(topic, index, start, self._generation, epochs)
             self._reported_partitions[topic, index] = partition
             given.append(AssignedPartition(topic, index, start, self._generation))
         if given:

@@ -32,7 +32,7 @@ class CoordinatorDiscovery:
         self._kind = kind
         self._topic = topic_of(kind)
         self.group = group
-        self.leadership = leadership
+        self._leadership = leadership
         # From the answer of a broker, used while the topic is not known; None: no answer yet.
         self._route: Route | None = None
         self._request_id = 0  # the id of the request that is not answered; 0: none
@@ -40,12 +40,12 @@ class CoordinatorDiscovery:
 
     def start(self, ctx: Context) -> None:
         """Start following the topic that stores the state of its coordinator."""
-        self.leadership.want(self._topic.name, ctx)
+        self._leadership.want(self._topic.name, ctx)
 
     @property
     def partition(self) -> Partition | None:
         """The partition that stores the group's state; None while it is not known."""
-        known = self.leadership.topics.get(self._topic.name)
+        known = self._leadership.topics.get(self._topic.name)
         return None if known is None else Partition(known.id, partition_of(self.group, known.partitions))
 
     def route(self) -> Route | None:
@@ -53,7 +53,7 @@ class CoordinatorDiscovery:
         partition = self.partition
         if partition is None:
             return self._route
-        leader = self.leadership.route(partition)
+        leader = self._leadership.route(partition)
         return None if leader is None else Route(self._at(node_of(leader.to)), leader.epoch)
 
     def may_have_moved(self, moved: Sequence[Partition]) -> bool:
@@ -63,24 +63,24 @@ class CoordinatorDiscovery:
     def mark_unknown(self, ctx: Context) -> None:
         """The coordinator is unknown or has changed: find the new one. Call `route` again soon."""
         if self.partition is not None:
-            self.leadership.refresh(ctx)
+            self._leadership.refresh(ctx)
             return
         self._route = None
         if self._request_id and ctx.now - self._asked_at < FIND_AGAIN_MS:
             return
         self._request_id, self._asked_at = ctx.random.getrandbits(40) | 1, ctx.now
-        ctx.send(self.leadership.any_broker(), FindCoordinator(self._request_id, self._kind, [self.group]))
+        ctx.send(self._leadership.any_broker(), FindCoordinator(self._request_id, self._kind, [self.group]))
 
     def on_found(self, message: CoordinatorsFound, ctx: Context) -> bool:
         """Handle an answer; return True if `route` has a new result."""
         if message.id != self._request_id:
             return False
         self._request_id = 0
-        self.leadership.want(self._topic.name, ctx)  # the topic exists now: follow its leaders
+        self._leadership.want(self._topic.name, ctx)  # the topic exists now: follow its leaders
         place = message.places[0] if message.places else None
         if place is not None and place.error in NOT_AUTHORIZED:
             # Any broker refuses the group's requests too, and the owner then handles that answer.
-            self._route = Route(self._at(node_of(self.leadership.any_broker())), -1)
+            self._route = Route(self._at(node_of(self._leadership.any_broker())), -1)
             return True
         if place is None or place.error is not ErrorCode.NONE:
             return False

@@ -231,10 +231,6 @@ class LeadershipCache:
         endpoint = self.brokers.get(leader.broker)
         return None if endpoint is None else Route(address(endpoint, "broker"), leader.epoch)
 
-    def epoch(self, partition: Partition) -> int:
-        """Return the newest leader epoch that is known, or -1."""
-        return self.leaders.get(partition, NOBODY).epoch
-
     def any_broker(self) -> Address:
         """Return the next broker in turn, from the known brokers and the bootstrap endpoints."""
         endpoints = list(dict.fromkeys([*(self.brokers[b] for b in sorted(self.brokers)), *self.bootstrap]))

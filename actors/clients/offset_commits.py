@@ -26,8 +26,7 @@ from .leadership_cache import backoff_ms
 ANSWER_MS = 1_500
 """How long to wait for an answer before sending a commit again."""
 
-Positions = dict[Partition, tuple[int, str]]
-"""Per partition: the offset of the next record to read, and the application's metadata for this commit."""
+Positions = dict[Partition, NewOffset]
 
 
 class CommitDue(Timer, frozen=True):
@@ -117,9 +116,7 @@ class OffsetCommitQueue:
         if commit.attempt and ctx.now < self._retry_at:
             return
         self._last_id += 1
-        epoch = self._discovery.leadership.epoch
-        offsets = [NewOffset(at, offset, epoch(at), note) for at, (offset, note) in commit.offsets.items()]
-        sent = self._member.commit(self._last_id, offsets, ctx)
+        sent = self._member.commit(self._last_id, [*commit.offsets.values()], ctx)
         commit.number = self._last_id if sent else 0
         commit.attempt += 1
         self._retry_in(ANSWER_MS if sent else backoff_ms(commit.attempt, ctx), ctx)

@@ -10,8 +10,8 @@ MAX_OFFSET_METADATA = 4096
 
 
 class NewOffset(Part, frozen=True):
-    """The offset to commit for one partition: that of the next record to read. `leader_epoch` is that of the last
-    record read, or a later one (-1: not known). `metadata` is for the client's own use.
+    """The offset to commit for one partition: that of the next record to read. `leader_epoch` belongs to the last
+    record read (-1: not known). `metadata` is for the client's own use.
 
     Only Kafka's clients set `may_be_negative`. Consumers treat a negative offset like a missing one.
     """

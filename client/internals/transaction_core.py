@@ -124,7 +124,7 @@ class TransactionCore:
             if refusal is not None and member.epoch == epoch:
                 raise refusal
             offsets = [
-                NewOffset(member.partitions[at], offset, member.leader_epochs[at])
+                NewOffset(member.partitions[at], offset, member.epochs[at].at(offset))
                 for at, offset in positions.offsets.items()
             ]
             name, epoch = self._core._transactional_id, member.epoch

@@ -10,11 +10,14 @@ from barnabas.actors.clients.commands import (
     ReadMembership,
     Start,
     Subscribe,
+    Why,
 )
+from barnabas.actors.clients.consumer import DOUBT_MS
 from barnabas.actors.clients.consumer_callbacks import ConsumerSettings
 from barnabas.actors.clients.consumer_coordinator import GroupConsumerSettings
 from barnabas.actors.clients.group_consumer import GroupConsumerActor
 from barnabas.actors.clients.group_member import MemberSettings
+from barnabas.actors.clients.read_epochs import MAX_EPOCHS, ReadEpochs
 from barnabas.actors.messages.consume import EARLIEST
 from barnabas.simulation.network import NEVER, HostileNetwork, NetworkRates, both_ways
 from barnabas.simulation.swarm import Shape
@@ -30,26 +33,37 @@ def joined(cluster, name):
     cluster.world.start(name)
     cluster.world.tell(name, "consumer", Subscribe(["orders"]))
     cluster.until(lambda: callbacks.assigned.called, 20_000)
-    return consumer, callbacks
+    return callbacks
+
+
+def epochs_of(cluster, name, callbacks):
+    cluster.world.tell(name, "consumer", ReadMembership(callbacks.membership))
+    cluster.until(lambda: callbacks.membership.called)
+    return [callbacks.membership.call_args.args[0].epochs[PLACE].at(position) for position in range(6)]
+
+
+def resume(cluster, reader, offset, epoch):
+    epochs = ReadEpochs()
+    epochs.add(epoch, offset, offset)
+    cluster.world.tell(reader.name, "consumer", Assign([Assignment(*PLACE, Start(offset), 1, epochs)]))
 
 
 def test_the_next_member_gets_the_leader_epoch_of_a_commit():
     cluster = Cluster().begin()
+    cluster.produced(2)
     cluster.lead_from(cluster.followers()[0])
-    cluster.produced(3)
-    epoch = cluster.replica(cluster.leader()).leader_epoch
-    assert epoch > 0
+    cluster.produced(2)
+    new = cluster.replica(cluster.leader()).leader_epoch
+    assert new > 0
 
-    _, first = joined(cluster, "first")
-    cluster.until(lambda: first.fetched.called)
-    cluster.world.tell("first", "consumer", ReadMembership(first.membership))
-    cluster.world.tell("first", "consumer", CommitPositions("token", {PLACE: (3, "")}, 5_000))
+    first = joined(cluster, "first")
+    cluster.until(lambda: first.fetched.called and first.fetched.call_args.args[0].next == 4)
+    assert epochs_of(cluster, "first", first) == [-1, 0, 0, new, new, -1]  # a transaction commits these
+    cluster.world.tell("first", "consumer", CommitPositions("token", {PLACE: (4, "")}, 5_000))
     cluster.until(lambda: first.committed.called)
-    assert first.membership.call_args.args[0].leader_epochs == {PLACE: epoch}  # a transaction commits these
     cluster.world.tell("first", "consumer", Close(5_000))
 
-    second, _ = joined(cluster, "second")
-    assert (second._readers[PLACE].start, second._readers[PLACE].leader_epoch) == (Start(3), epoch)
+    assert epochs_of(cluster, "second", joined(cluster, "second")) == [-1, -1, -1, -1, new, -1]
 
 
 def test_a_consumer_does_not_believe_that_an_offset_of_a_later_epoch_is_out_of_range():
@@ -69,7 +83,22 @@ def test_a_consumer_does_not_believe_that_an_offset_of_a_later_epoch_is_out_of_r
     assert cluster.replica(old).leading is not None
 
     reader.read.clear()
-    epoch = cluster.replica(cluster.leader()).leader_epoch
-    cluster.world.tell("reader", "consumer", Assign([Assignment(*PLACE, Start(7), 1, epoch)]))
+    resume(cluster, reader, 7, cluster.replica(cluster.leader()).leader_epoch)
     cluster.until(lambda: bool(reader.read))
     assert reader.read == {"v7": 7}
+
+
+def test_an_epoch_of_another_cluster_only_delays_the_error():
+    cluster = Cluster().begin()
+    reader = Reader(cluster, "reader")
+    reader.failed = Mock()
+    resume(cluster, reader, 1_000, 7)
+    assert cluster.until(lambda: reader.failed.called, 2 * DOUBT_MS) >= DOUBT_MS
+    assert reader.failed.call_args.args[-1].why is Why.OUT_OF_RANGE
+
+
+def test_a_member_forgets_its_oldest_epochs():
+    epochs = ReadEpochs()
+    for epoch in range(MAX_EPOCHS + 1):
+        epochs.add(epoch, epoch, epoch)
+    assert [epochs.at(position) for position in (0, 1, MAX_EPOCHS)] == [-1, 1, MAX_EPOCHS]

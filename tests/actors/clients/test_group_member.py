@@ -27,7 +27,7 @@ from barnabas.actors.messages.groups import (
     TopicPartitions,
 )
 from barnabas.actors.messages.leadership import BrokerPlace, Leadership, PartitionLeader
-from barnabas.actors.messages.offsets import CommitOffsets, OffsetsCommitted
+from barnabas.actors.messages.offsets import CommitOffsets, NewOffset, OffsetsCommitted
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from support.recording import Recording
 
@@ -177,7 +177,7 @@ def test_a_partition_is_given_up_after_the_commits_that_wait_for_it() -> None:
     scene.answer(epoch=1, assigned=[P0], to=scene.joined(P0, P1, P2))
     commits = OffsetCommitQueue(scene.member, scene.member.link, lambda place: ("t", place.index), print)
     for offset in (5, 6):
-        commits.add(None, {P1: (offset, "")}, 9_000, scene.ctx)
+        commits.add(None, {P1: NewOffset(P1, offset)}, 9_000, scene.ctx)
     for partition in (P1, P2):
         commits.release([partition], scene.ctx)
     for _ in range(2):
