@@ -418,7 +418,7 @@ class ConsumerActor(Actor):
 
     def _on_partition_fetched(self, reader: _Reader, answer: ConsumedPartition, ctx: Context) -> None:
         end = answer.last_stable if self.settings.read_committed and answer.last_stable >= 0 else answer.hw
-        hw, reader.hw = reader.hw, max(reader.hw, end)
+        hw, reader.hw, reader.doubt_until = reader.hw, max(reader.hw, end), None
         assert reader.position is not None, "only a reader with a position fetches"
         if answer.records is None or not len(answer.records):
             reader.attempt = 0

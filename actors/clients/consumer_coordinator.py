@@ -410,8 +410,7 @@ class ConsumerCoordinator:
             if not self._waits(partition) or partition not in committed:
                 continue
             offset = committed[partition].offset
-            epochs = self._epochs[partition] = ReadEpochs()
-            epochs.add(committed[partition].leader_epoch, offset, offset)
+            epochs = self._epochs[partition] = ReadEpochs(offset, committed[partition].leader_epoch)
             start = Start(offset) if offset >= 0 else self.settings.start
             self._generation -= 1  # negative, because the application counts its own generations upwards
             topic, index = self._name(partition)

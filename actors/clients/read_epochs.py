@@ -13,7 +13,8 @@ MAX_EPOCHS = 64
 class ReadEpochs:
     """The newest epochs of one partition. `at` may be called from another thread."""
 
-    def __init__(self) -> None:
+    def __init__(self, committed: int = -1, epoch: int = -1) -> None:
+        self._inherited = {committed: epoch}  # it may come from another cluster, so it joins no range
         self._positions: dict[int, tuple[int, int]] = {}
 
     def add(self, epoch: int, first: int, last: int) -> None:
@@ -25,5 +26,5 @@ class ReadEpochs:
 
     def at(self, position: int) -> int:
         """Return the epoch of the record before this position, or -1 if it is not known."""
-        known = self._positions.copy().items()
-        return max((epoch for epoch, (low, high) in known if low <= position <= high), default=-1)
+        known, inherited = self._positions.copy().items(), self._inherited.get(position, -1)
+        return max((epoch for epoch, (low, high) in known if low <= position <= high), default=inherited)

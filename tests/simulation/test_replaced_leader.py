@@ -43,8 +43,7 @@ def epochs_of(cluster, name, callbacks):
 
 
 def resume(cluster, reader, offset, epoch):
-    epochs = ReadEpochs()
-    epochs.add(epoch, offset, offset)
+    epochs = ReadEpochs(offset, epoch)
     cluster.world.tell(reader.name, "consumer", Assign([Assignment(*PLACE, Start(offset), 1, epochs)]))
 
 
@@ -95,6 +94,13 @@ def test_an_epoch_of_another_cluster_only_delays_the_error():
     resume(cluster, reader, 1_000, 7)
     assert cluster.until(lambda: reader.failed.called, 2 * DOUBT_MS) >= DOUBT_MS
     assert reader.failed.call_args.args[-1].why is Why.OUT_OF_RANGE
+
+
+def test_a_committed_epoch_counts_only_for_its_offset():
+    epochs = ReadEpochs(1, 3)
+    epochs.add(0, 2, 7)
+    epochs.add(3, 15, 20)
+    assert [epochs.at(position) for position in (1, 2, 10, 15)] == [3, 0, -1, 3]
 
 
 def test_a_member_forgets_its_oldest_epochs():
