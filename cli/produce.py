@@ -13,7 +13,7 @@ import sys
 import threading
 from collections import Counter, deque
 from collections.abc import Container, Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -49,6 +49,11 @@ class _News:
         self._places: deque[SendFuture] = deque()  # the futures of sent records, if their offsets are printed
         os.set_blocking(self.waiting, False)
         os.set_blocking(self._wake, False)
+
+    def close(self) -> None:
+        """Close the pipe, after the client's thread has ended."""
+        os.close(self.waiting)
+        os.close(self._wake)
 
     def lost(self, record: FailedRecord) -> None:
         """Called by the producer for a failed record (an interceptor)."""
@@ -88,6 +93,11 @@ def run_produce(arguments: argparse.Namespace) -> int:
     if arguments.whole and arguments.encoding not in (None, user_text.BINARY):
         raise WrongUsage("--whole changes no byte, so it takes no --encoding")
     _check_schema_options(arguments)
+    with closing(_News()) as news:
+        return _produce(arguments, headers, news)
+
+
+def _produce(arguments: argparse.Namespace, headers: list[tuple[str, bytes | None]], news: _News) -> int:
     access = access_of(arguments)
     framer = None
     if arguments.schema or arguments.key_schema:
@@ -97,7 +107,6 @@ def run_produce(arguments: argparse.Namespace) -> int:
     from ..actors.clients.producer_callbacks import MAX_REQUEST
     from ..client import Producer
 
-    news = _News()
     timeout_ms = int(arguments.timeout * 1000)
     producer = Producer(
         access,

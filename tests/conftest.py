@@ -12,6 +12,8 @@ from hypothesis import HealthCheck, settings
 from barnabas.cluster.node.process import GC_THRESHOLDS
 from barnabas.transport.node_loop import UNDECODABLE_FILE
 
+pytest_plugins = ["support.leaks"]
+
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # a shell ignores SIGINT for programs in the background,
     signal.signal(signal.SIGINT, signal.default_int_handler)  # and commands that must end on Ctrl-C would inherit that
 

@@ -31,9 +31,9 @@ def topic(cluster: Cluster) -> str:
 
 
 @pytest.fixture
-def run(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Shell:
+def run(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Shell:
     monkeypatch.setenv("BARNABAS_BOOTSTRAP", cluster.bootstrap)
-    return Shell(capsys)
+    return Shell(capfd)
 
 
 def test_a_group_remembers_what_it_printed(run: Shell, topic: str) -> None:

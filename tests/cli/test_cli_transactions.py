@@ -30,9 +30,9 @@ def cluster() -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def run(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Shell:
+def run(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Shell:
     monkeypatch.setenv("BARNABAS_BOOTSTRAP", cluster.bootstrap)
-    return Shell(capsys)
+    return Shell(capfd)
 
 
 @pytest.fixture

@@ -41,7 +41,7 @@ def topic(cluster: Cluster, names: Iterator[int] = count()) -> str:  # noqa: B00
 
 @pytest.fixture
 def run(
-    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsysbinary: pytest.CaptureFixture[bytes]
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> Run:
     """Run a command. Return its exit code, its output and its messages."""
     monkeypatch.setenv("BARNABAS_BOOTSTRAP", cluster.bootstrap)
@@ -52,7 +52,7 @@ def run(
         with path.open() as source:
             monkeypatch.setattr(sys, "stdin", source)
             code = main([str(word) for word in words])
-        out, err = capsysbinary.readouterr()
+        out, err = capfdbinary.readouterr()
         return code, out.decode(errors="backslashreplace"), err.decode()
 
     return one

@@ -31,7 +31,7 @@ ALL = ("--from-beginning", "--to-end")
 
 
 @pytest.fixture
-def run(registry_cluster, tmp_path, monkeypatch, capsysbinary):
+def run(registry_cluster, tmp_path, monkeypatch, capfdbinary):
     """Run a command, and return its exit code, its output and its messages. Keywords are files to write first."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("BARNABAS_DATA", str(registry_cluster.directory))
@@ -44,7 +44,7 @@ def run(registry_cluster, tmp_path, monkeypatch, capsysbinary):
         with (tmp_path / "s.input").open() as source:
             monkeypatch.setattr(sys, "stdin", source)
             code = main([str(word) for word in words])
-        out, err = capsysbinary.readouterr()
+        out, err = capfdbinary.readouterr()
         return code, out.decode(errors="backslashreplace"), err.decode()
 
     return one

@@ -210,10 +210,10 @@ def test_a_new_certificate_needs_no_restart(cluster):
 
 
 @pytest.mark.long
-def test_commands_work_with_the_data_directory_and_from_elsewhere(cluster, admin, user, tmp_path, monkeypatch, capsys):
+def test_commands_work_with_the_data_directory_and_from_elsewhere(cluster, admin, user, tmp_path, monkeypatch, capfd):
     def run(*words):
         code = main([str(word) for word in words])
-        return code, "".join(capsys.readouterr())
+        return code, "".join(capfd.readouterr())
 
     monkeypatch.chdir(tmp_path)
     for name, text in (("s.avsc", record("Item", "n")), ("login", f"{user}:{PASSWORD}\n"), ("input", '{"n": 1}\n')):

@@ -77,17 +77,20 @@ def run(words: list[str], given: str, cwd: Path, env: Mapping[str, str], timeout
 @cache
 def _interpreter(variables: frozenset[tuple[str, str]]) -> socket.socket:
     """Start an interpreter with these variables, which ends with this process. Return the way to it."""
+    from support.leaks import kept_on_purpose  # the interpreter runs this file too, and must not load pytest
+
     env = {name: value for name, value in os.environ.items() if not name.startswith(_READ_AT_THE_START)}
-    ours, theirs = socket.socketpair()
-    with theirs:
-        process = subprocess.Popen(
-            [sys.executable, "-P", __file__, str(theirs.fileno())],
-            env={**env, **dict(variables), MARK: "0" * 32},
-            pass_fds=[theirs.fileno()],
-            stdin=subprocess.PIPE,  # Python sets up its streams for the kind of file that they have at the start
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-        )
+    with kept_on_purpose():
+        ours, theirs = socket.socketpair()
+        with theirs:
+            process = subprocess.Popen(
+                [sys.executable, "-P", __file__, str(theirs.fileno())],
+                env={**env, **dict(variables), MARK: "0" * 32},
+                pass_fds=[theirs.fileno()],
+                stdin=subprocess.PIPE,  # Python sets up its streams for the kind of file that they have at the start
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+            )
     atexit.register(process.communicate)
     atexit.register(ours.close)
     return ours

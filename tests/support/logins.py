@@ -10,6 +10,7 @@ import ssl
 import time
 import uuid
 from base64 import b64decode, b64encode
+from contextlib import ExitStack, closing
 from typing import NamedTuple
 
 from barnabas.transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
@@ -149,13 +150,16 @@ class KafkaPython:
     def write(self, topic, values, between=lambda: None):
         from kafka import KafkaProducer
 
-        producer = KafkaProducer(acks="all", **self.config)
-        try:
+        def closed_client(**config):
+            """kafka-python does not close it if the constructor of the producer fails."""
+            return stack.enter_context(closing(KafkaProducer.DEFAULT_CONFIG["kafka_client"](**config)))
+
+        with ExitStack() as stack:
+            producer = KafkaProducer(acks="all", kafka_client=closed_client, **self.config)
+            stack.callback(producer.close)
             for value in values:
                 producer.send(topic, value, partition=0).get(30)
                 between()
-        finally:
-            producer.close()
 
     def read(self, topic, count, group=None):
         from kafka import KafkaConsumer
@@ -176,6 +180,29 @@ class KafkaPython:
         finally:
             consumer.close()
         return values
+
+
+def _run_aiokafka(work):
+    """aiokafka does not always wait until the broker has confirmed the end of TLS, and the socket would stay open."""
+
+    async def run():
+        loop, transports = asyncio.get_running_loop(), []
+        connect = loop.create_connection
+
+        async def noted(*arguments, **options):
+            transport, protocol = await connect(*arguments, **options)
+            transports.append(transport._ssl_protocol._transport if options.get("ssl") else transport)
+            return transport, protocol
+
+        loop.create_connection = noted
+        try:
+            return await work
+        finally:
+            for transport in transports:
+                if not transport.is_closing():
+                    transport.abort()
+
+    return asyncio.run(run())
 
 
 class AioKafka:
@@ -201,7 +228,7 @@ class AioKafka:
             finally:
                 await producer.stop()
 
-        asyncio.run(run())
+        _run_aiokafka(run())
 
     def read(self, topic, count, group=None):
         from aiokafka import AIOKafkaConsumer
@@ -213,7 +240,7 @@ class AioKafka:
                 await consumer.commit()
             return values
 
-        return asyncio.run(run())
+        return _run_aiokafka(run())
 
 
 LIBRARIES = {"confluent-kafka": ConfluentKafka, "aiokafka": AioKafka, "kafka-python": KafkaPython}
@@ -261,7 +288,7 @@ def _create_topic(library, config, name):
         finally:
             admin.close()
     else:
-        asyncio.run(_create_with_aiokafka(config, name))
+        _run_aiokafka(_create_with_aiokafka(config, name))
 
 
 async def _create_with_aiokafka(config, name):

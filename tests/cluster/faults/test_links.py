@@ -5,6 +5,7 @@ The first tests use plain sockets instead of nodes. `Stage` has a proxy for two 
 """
 
 import asyncio
+import re
 import socket
 import subprocess
 import sys
@@ -18,6 +19,7 @@ import msgspec
 import pytest
 
 from barnabas import Cluster
+from barnabas.actors.lateness import MAX_SLACK_MS
 from barnabas.cluster.config.link_ports import dialled, link_ports
 from barnabas.cluster.config.loading import ConfigError, parse
 from barnabas.cluster.directory.event_file import Tails
@@ -510,7 +512,9 @@ def test_through_a_proxy_a_death_is_noticed_at_once_and_an_isolation_is_not(
             producer.send("orders", b"after an isolation").result(20)
             cluster.heal(leader)
             cluster.await_isr("orders")
-            assert f"broker {leader} was fenced: broker {leader} sent no heartbeat for 1000 ms" in causes(cluster)
+            silent = rf"broker {leader} was fenced: broker {leader} sent no heartbeat for (\d+) ms"
+            silences = [int(found[1]) for cause in causes(cluster) if (found := re.fullmatch(silent, cause))]
+            assert silences and all(0 <= ms - 1000 <= MAX_SLACK_MS for ms in silences)  # a busy machine adds slack
         with cluster.consumer("orders") as consumer:
             assert [record.value for record in consumer.poll(10)][-1] == b"after an isolation"
         ways = LinkControl(cluster.formatted).ways()

@@ -149,6 +149,7 @@ def test_both_disks_show_what_a_dict_shows_after_every_step(program: list[Step])
             assert disks[0].synced == disks[1].synced
             assert disks[0].dirty() == disks[1].dirty()
         assert disks[1].usage() == sum(map(len, model.files.values()))  # type: ignore[attr-defined]
+        apply(real, ("run", "", "", b"", 0), flushes[0])  # a flush holds descriptors until it has run
 
 
 @pytest.fixture(params=["real", "memory"])

@@ -496,6 +496,19 @@ def test_whoever_refuses_twice_is_gone() -> None:
     assert knock(None, endpoint)
 
 
+def test_the_proof_of_a_death_waits_for_at_most_25_ms(monkeypatch: pytest.MonkeyPatch) -> None:
+    waits: list[float] = []
+
+    async def note(seconds: float) -> None:
+        waits.append(seconds)
+
+    monkeypatch.setattr(asyncio, "sleep", note)
+    listener, endpoint = listening()
+    listener.close()
+    assert knock(None, endpoint)
+    assert 0 < sum(waits) <= 0.025
+
+
 def test_the_dying_may_still_accept_once() -> None:
     listener, endpoint = listening()
     assert knock(listener, endpoint, accepts=1)

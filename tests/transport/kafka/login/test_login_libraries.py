@@ -1,6 +1,5 @@
 """confluent-kafka, aiokafka and kafka-python log in at the listeners of a real broker."""
 
-import gc
 from contextlib import suppress
 from types import SimpleNamespace
 
@@ -61,7 +60,6 @@ def test_a_library_writes_and_reads(place, library, way):
 @pytest.mark.long
 @pytest.mark.parametrize("library", LIBRARIES)
 @pytest.mark.parametrize("way", ["PLAIN", "SCRAM-SHA-512", "certificate"])
-@pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning")  # kafka-python, if its constructor fails
 def test_a_refused_library_fails_and_an_event_has_the_reason(place, library, way):
     who = credentials(place, way)
     if way == "certificate":
@@ -73,7 +71,6 @@ def test_a_refused_library_fails_and_an_event_has_the_reason(place, library, way
         client.config["bootstrap_timeout_ms"] = 500
     with pytest.raises(Exception, match=r"Invalid username or password|certificate expired|Unable to bootstrap"):
         client.write("never", [b"x"])
-    gc.collect()
     assert eventually(lambda: cause in events(place))
 
 
