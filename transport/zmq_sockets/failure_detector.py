@@ -87,9 +87,13 @@ class FailureDetector:
                 self._reconnected(peer.endpoint)
             elif not peer.connected:
                 peer.dropped = True
+                peer.drops += 1
             if not peer.connected and not peer.probing:
-                peer.probing = True
-                self._begin(self._probe(peer, self._disconnected(peer.endpoint)))
+                self._suspect(peer)
+
+    def _suspect(self, peer: Peer) -> None:
+        peer.probing = True
+        self._begin(self._probe(peer, self._disconnected(peer.endpoint)))
 
     def _failed(self, peer: Peer, event: SocketEvent) -> None:
         if event.event & FINAL:
@@ -114,10 +118,20 @@ class FailureDetector:
         task.add_done_callback(self._probed)
 
     async def _probe(self, peer: Peer, gone: Callable[[], None]) -> None:
-        proved = await is_gone(peer.place, lambda: not peer.connected and peer.detecting)
+        """ZeroMQ may connect to a dying process that still listens. That connection drops when the listening socket
+        closes, perhaps after the last attempt of this probe. So a further drop repeats the probe.
+        """
+
+        def still_away() -> bool:
+            return not peer.connected and peer.detecting
+
+        drops = peer.drops
+        proved = await is_gone(peer.place, still_away)
         peer.probing = False
         if proved:
             gone()
+        elif peer.drops != drops and still_away():
+            self._suspect(peer)
 
     def _probed(self, task: asyncio.Task[None]) -> None:
         self._probes.discard(task)

@@ -39,6 +39,7 @@ class Peer:
         self.connected = False  # as the monitor reported last
         self.dropped = False  # the connection has dropped and is not back yet
         self.probing = False  # the failure detector is finding out whether the peer is dead
+        self.drops = 0  # how often a connection has dropped, also one without a handshake
         self.used = now  # when it was last used
         self._counters = counters
         self._unreleased = UnreleasedBytes()

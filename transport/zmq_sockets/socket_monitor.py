@@ -3,12 +3,12 @@
 When a process is killed, its kernel closes its connections, and ZeroMQ's monitor reports DISCONNECTED. This alone does
 not prove a death: a connection also drops after a network problem, or when the peer refuses a message. But a dead
 process does not listen any more, so its kernel refuses new connections at once. The kernel of a running or paused
-process accepts them. So this node tries to connect again, up to three times, 20 ms apart. Two refused attempts in a row
+process accepts them. So this node tries to connect again, a few times, 20 ms apart. Two refused attempts in a row
 mean that the process is dead. All other results (accepted, no answer, unreachable) prove nothing; then only the session
 timeout decides.
 
 A dying process may close its connections before its listening socket. So the first attempt comes after 2 ms, and a
-third attempt helps if the dying process still accepted the first one.
+third attempt helps if the dying process still accepted the first one. A fourth follows if only the third is refused.
 """
 
 from __future__ import annotations
@@ -73,9 +73,10 @@ async def is_gone(endpoint: str, still_away: Callable[[], bool]) -> bool:
     """Find out whether the process at a disconnected endpoint is dead. Return False as soon as `still_away` reports
     that the connection is back.
     """
-    refused = 0
-    for knock in range(KNOCKS):
-        await asyncio.sleep(KNOCK_EVERY if knock else FIRST_KNOCK)
+    knocks = refused = 0
+    while knocks < KNOCKS or refused:
+        await asyncio.sleep(KNOCK_EVERY if knocks else FIRST_KNOCK)
+        knocks += 1
         if not still_away():
             return False
         refused = refused + 1 if await _refuses(endpoint) else 0

@@ -9,7 +9,7 @@ import socket
 import statistics
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from queue import Queue
@@ -22,12 +22,14 @@ from barnabas.actors.kernel import Address, Message, Payload, node_of
 from barnabas.actors.messages.brokers import HeartbeatReply
 from barnabas.actors.messages.envelope import VERSION, PeerBack, PeerGone, Reborn
 from barnabas.actors.messages.metadata import MetadataUpdate
+from barnabas.transport.endpoints import host_and_port
 from barnabas.transport.node_loop import UNDECODABLE_FILE
-from barnabas.transport.zmq_sockets import peers
+from barnabas.transport.zmq_sockets import failure_detector, peers
 from barnabas.transport.zmq_sockets.options import bind, new_context, new_socket
 from barnabas.transport.zmq_sockets.peers import Peer
 from barnabas.transport.zmq_sockets.send_budget import MAX_AGE, MAX_FRAME, MAX_MESSAGE, PEER_BYTES, Counters
-from barnabas.transport.zmq_sockets.socket_monitor import KNOCK_EVERY, is_gone
+from barnabas.transport.zmq_sockets.socket_monitor import KNOCK_EVERY, SocketEvent, SocketMonitor, is_gone
+from support.real_clusters import eventually
 from support.shells import (
     ANY_PORT,
     LIMIT,
@@ -509,9 +511,41 @@ def test_the_proof_of_a_death_waits_for_at_most_25_ms(monkeypatch: pytest.Monkey
     assert 0 < sum(waits) <= 0.025
 
 
-def test_the_dying_may_still_accept_once() -> None:
+@pytest.mark.parametrize("accepts", [1, 2])
+def test_the_dying_may_still_accept(accepts: int) -> None:
     listener, endpoint = listening()
-    assert knock(listener, endpoint, accepts=1)
+    assert knock(listener, endpoint, accepts=accepts)
+
+
+def test_a_connection_that_drops_during_a_probe_repeats_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first probe proves nothing. It lasts until ZeroMQ has connected to a dying process, and that has ended."""
+    dropped, probes, read = asyncio.Event(), [], SocketMonitor.read
+
+    def noted(monitor: SocketMonitor) -> list[SocketEvent]:
+        events = read(monitor)
+        if probes and any(each.event == zmq.EVENT_DISCONNECTED for each in events):
+            dropped.set()
+        return events
+
+    async def probe(endpoint: str, still_away: Callable[[], bool]) -> bool:
+        probes.append(endpoint)
+        if len(probes) > 1:
+            return await is_gone(endpoint, still_away)
+        await dropped.wait()
+        return False
+
+    monkeypatch.setattr(failure_detector, "is_gone", probe)
+    with start() as watcher:
+        with start(bind=ANY_PORT) as server:
+            watcher.do(lambda ctx: watcher.shell.watch(server.endpoint))
+            watcher.ask(server.broker)
+        assert eventually(lambda: probes)
+        watcher.look(lambda ctx: monkeypatch.setattr(SocketMonitor, "read", noted))
+        with socket.create_server(host_and_port(server.endpoint)) as dying:
+            dying.settimeout(LIMIT)
+            connection, _ = dying.accept()
+        connection.close()
+        assert watcher.box.hear_only(PeerGone)[1].node == server.endpoint
 
 
 def test_a_peer_that_has_come_back_is_not_gone() -> None:
