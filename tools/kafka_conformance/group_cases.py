@@ -42,9 +42,19 @@ def _first_heartbeat(scene: Scene, **more: object) -> Fields:
     return dict(member, rebalance_timeout_ms=SESSION_MS, subscribed_topic_names=[scene.topic]) | more
 
 
-@cache
 def consumer_member(scene: Scene) -> tuple[Fields, int]:
-    """Return the only member of a stable group with the protocol of KIP-848, and its epoch."""
+    """Return the only member of a stable group with the protocol of KIP-848, and its epoch.
+
+    Such a member cannot choose its session, which may be shorter than a scene. So it sends a heartbeat before each use.
+    """
+    member, epoch = _joined_consumer(scene)
+    answer = scene.ask("ConsumerGroupHeartbeat", **member, member_epoch=epoch, topic_partitions=None)
+    assert not answer.error_code, f"the member has lost its place in the group: {answer}"
+    return member, epoch
+
+
+@cache
+def _joined_consumer(scene: Scene) -> tuple[Fields, int]:
     request = _first_heartbeat(scene)
     joined = scene.until(lambda answer: answer.assignment.topic_partitions, "ConsumerGroupHeartbeat", **request)
     return dict(group_id=request["group_id"], member_id=joined.member_id), joined.member_epoch
