@@ -129,30 +129,51 @@ class Counter:
         return response, self.most
 
 
-def assert_slices(cluster, connect, outcomes):
-    """Send each API. `outcomes` are the error codes in the responses of the APIs that work."""
-    counter, work = Counter(cluster, connect), {}
-    view = cluster.listener("b1").core.state.view
-    for api in ORDER:
-        kind = get_type_hints(messages(BY_NAME[api]).read_request)["return"]
-        ids = {name: uuid_of(known.id) for name in TOPICS if api != "DeleteTopics" and (known := view.topic(name))}
-        response, work[api] = counter.ask(build(kind, VALUES | SPECIAL.get(api, {}), ids))
-        assert api not in WORKING or 0 in set(error_codes(response)) <= outcomes, api
-    assert {api: calls for api, calls in work.items() if calls > MOST_CALLS} == {}
+def results_of(cluster, connect):
+    """Return a function that gives the error codes and the largest work of an API. It first sends the earlier ones."""
+    counter, view = Counter(cluster, connect), cluster.listener("b1").core.state.view
+    results = {}
+
+    def result(wanted):
+        for api in ORDER[len(results) : ORDER.index(wanted) + 1]:
+            kind = get_type_hints(messages(BY_NAME[api]).read_request)["return"]
+            ids = {name: uuid_of(known.id) for name in TOPICS if api != "DeleteTopics" and (known := view.topic(name))}
+            response, calls = counter.ask(build(kind, VALUES | SPECIAL.get(api, {}), ids))
+            results[api] = (set(error_codes(response)) if api in WORKING else None), calls
+        return results[wanted]
+
+    return result
 
 
-def test_a_request_for_all_topics_is_handled_in_slices():
+@pytest.fixture(scope="module")
+def without_acls():
     cluster = KafkaCluster(shape=ONE_NODE)
     cluster.machines.snapshot_records = SNAPSHOT_RECORDS
     cluster.machines.start()
     cluster.until(lambda: cluster.listener("b1").serving)
-    assert_slices(cluster, lambda: cluster.connect("b1"), {0})
+    return results_of(cluster, lambda: cluster.connect("b1"))
 
 
-def test_so_it_is_if_acls_deny_most_of_the_names():
+@pytest.fixture(scope="module")
+def with_acls():
     cluster = AclCluster()
     existing = [cluster.request("CreateTopics", name, num_partitions=2).topics[0] for name in TOPICS[200:]]
     cluster.root.ask(cluster.request("CreateTopics", "", topics=existing, timeout_ms=60_000))
     cluster.grant(acls_for("ada", "all", group="g"))
     cluster.grant([acl for name in TOPICS[:20] for acl in acls_for("ada", "all", topic=name, group=name)])
-    assert_slices(cluster, lambda: cluster.connect_as("ada"), {0, 29, 30, 100})
+    return results_of(cluster, lambda: cluster.connect_as("ada"))
+
+
+@pytest.mark.parametrize("api", ORDER)
+def test_a_request_for_all_topics_is_handled_in_slices(without_acls, api):
+    codes, calls = without_acls(api)
+    assert api not in WORKING or codes == {0}
+    assert calls <= MOST_CALLS
+
+
+@pytest.mark.xdist_group("large requests with ACLs")  # in another worker
+@pytest.mark.parametrize("api", ORDER)
+def test_so_it_is_if_acls_deny_most_of_the_names(with_acls, api):
+    codes, calls = with_acls(api)
+    assert api not in WORKING or 0 in codes <= {0, 29, 30, 100}
+    assert calls <= MOST_CALLS
