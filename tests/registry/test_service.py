@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from barnabas.client.errors import BarnabasError
-from barnabas.registry import formats, records, schema_log, service
+from barnabas.registry import formats, lookup, records, schema_log, service
 from barnabas.registry.parsed_schemas import LARGE_TEXT, MAX_REFERENCES
 from barnabas.registry.records import Version, key_of
 from barnabas.transport.http_server import Request
@@ -259,10 +259,12 @@ def test_a_repeated_reference_counts_for_the_limit(registry):
     run(registry, test)
 
 
-def test_a_schema_is_refused_if_it_would_be_served_too_large_to_be_sent(registry):
-    fields = "".join(f"T f{number} = {number};" for number in range(1, 101))
-    messages = "".join(f"message M{number} {{{fields}}}" for number in range(26))
-    schema = f'syntax = "proto3"; package {"p" * 400}; message T {{}} {messages}'
+def test_a_schema_is_refused_if_it_would_be_served_too_large_to_be_sent(registry, monkeypatch):
+    """The served form has the name of the package in each field."""
+    monkeypatch.setattr(lookup, "MAX_SCHEMA_BYTES", 2_000)
+    fields = "".join(f"T f{number} = {number};" for number in range(1, 6))
+    schema = f'syntax = "proto3"; package {"p" * 400}; message T {{}} message M {{{fields}}}'
+    assert len(schema) < lookup.MAX_SCHEMA_BYTES
 
     async def test():
         assert await registry.register("s", schema, schemaType="PROTOBUF") == Refusal(42201)

@@ -276,11 +276,12 @@ def test_a_paused_process_is_ended_too(place: Home) -> None:
 
 def test_those_that_have_no_hope_are_told_again(place: Home) -> None:
     code = """
+    import os
     def told(*_):
         global left
         left -= 1
         if not left:
-            raise SystemExit(7)
+            os._exit(7)  # a normal exit first removes this handler, and a further signal would end the process
     left = 2
     signal.signal(signal.SIGTERM, told)
     """

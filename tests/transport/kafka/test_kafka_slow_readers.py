@@ -100,9 +100,19 @@ def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: s
 def test_an_answer_that_nobody_reads_ends_with_the_idle_time(loop: str) -> None:
     """Kafka has no other limit for this case."""
     broker = StandIn(log=filled_log(4 * ANSWER))
-    with opened(broker, connections_max_idle_ms=300, sweep_ms=20) as place, slow(place.listener.address) as client:
+    with (
+        opened(broker, manual_clock=True, connections_max_idle_ms=300, sweep_ms=20) as place,
+        slow(place.listener.address) as client,
+    ):
+
+        def ends_after_the_idle_time() -> bool:
+            """The time begins again whenever the system takes more of the answer into its buffers."""
+            place.advance(301)
+            return place.listener.state.counters.idle == 1
+
         client.tell(fetch_request())
-        assert place.counts("idle")
+        assert eventually(lambda: place.listener.state.budget.unread_bytes > 0)
+        assert eventually(ends_after_the_idle_time)
         assert eventually(
             lambda: not place.listener.state.budget.unread_bytes and not place.listener.connections.by_route
         )

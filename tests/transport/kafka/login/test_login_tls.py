@@ -200,7 +200,8 @@ def test_two_thousand_stalled_handshakes_do_not_delay_a_client_that_is_logged_in
 
         client.hear(place.running.look(all_at_once))
         assert at_request[0] <= 10
-        assert eventually(lambda: len(steps) == count, 60)
+        for step in range(count):
+            assert eventually(lambda step=step: len(steps) > step)
         assert client.produce("t", batch(b"x")).base_offset == 7
         assert len(steps) == count
 
