@@ -26,6 +26,7 @@ class LastHeartbeat(msgspec.Struct, frozen=True):
     metadata_offset: int = 0
     sequence: int = -1
     ended: bool = False  # the broker was fenced since then
+    extended_ms: int = 0  # a new controller has moved `at` forward by so much: nothing was heard in that time
 
 
 class BrokerSessions:
@@ -55,9 +56,9 @@ class BrokerSessions:
         if known is not None and known.incarnation == beat.incarnation and beat.sequence <= known.sequence:
             return False
         same = known is not None and known.incarnation == beat.incarnation
-        at = known.at if deaf and same and known is not None else now
-        ended = deaf and same and known is not None and known.ended
-        contact = LastHeartbeat(beat.incarnation, beat.broker_epoch, at, beat.metadata_offset, beat.sequence, ended)
+        contact = LastHeartbeat(beat.incarnation, beat.broker_epoch, now, beat.metadata_offset, beat.sequence)
+        if deaf and same and known is not None:
+            contact = replace(contact, at=known.at, ended=known.ended)
         self._contacts[beat.broker] = contact
         return True
 
@@ -86,9 +87,11 @@ class BrokerSessions:
         for broker, state in image.brokers.items():
             contact = self.last_heartbeat(broker, state.incarnation)
             if contact is None:
-                self._contacts[broker] = LastHeartbeat(state.incarnation, state.epoch, now)
+                self._contacts[broker] = LastHeartbeat(state.incarnation, state.epoch, now, extended_ms=now)
             elif contact.at < earliest:
-                self._contacts[broker] = replace(contact, at=earliest)
+                self._contacts[broker] = replace(
+                    contact, at=earliest, extended_ms=contact.extended_ms + earliest - contact.at
+                )
 
     def expired(self, image: MetadataImage, now: Millis) -> list[int]:
         """Return the unfenced brokers whose sessions have ended, ordered by the end of the session, then by id."""

@@ -10,6 +10,7 @@ import pytest
 from barnabas.actors.clients.commands import AlterCluster, QueryBroker
 from barnabas.actors.controller.troubles import RETURN_MS, Troubles
 from barnabas.actors.events.controller import (
+    BrokerFencedEvent,
     IsrChanged,
     NodeInTrouble,
     NodeRecovered,
@@ -231,6 +232,18 @@ def test_a_node_is_not_ready_while_its_flush_hangs(monkeypatch):
     hang(cluster, "b2")
     write(cluster, 4)
     assert health.why_not_ready(node) == "a flush of the disk hangs"
+
+
+@pytest.mark.parametrize("election_ms", [0, 2_650])
+def test_a_new_controller_acts_on_a_death_however_long_its_election_took(election_ms):
+    cluster = Cluster().begin()
+    cluster.run(4_000)
+    dead = cluster.active()
+    for name in set(NODES) - {dead}:
+        cluster.world.hosts[name].hung_until = cluster.world.now + election_ms * MS
+    cluster.world.crash(dead)
+    cluster.until(lambda: bool(cluster.told(BrokerFencedEvent)), 10_000)
+    assert "connection refused" in cluster.told(BrokerFencedEvent)[0].cause
 
 
 def test_one_pause_is_no_trouble():

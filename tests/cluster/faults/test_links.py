@@ -491,7 +491,20 @@ def causes(cluster: Cluster) -> list[str]:
     return [f"{event.sentence}: {event.cause}" for event in Tails(directories).poll()]
 
 
-def test_through_a_proxy_a_death_is_noticed_at_once_and_an_isolation_is_not(
+def test_through_a_proxy_a_death_is_noticed_without_a_timeout() -> None:
+    patient = IMPATIENT.replace("broker_session_ms = 1000", "broker_session_ms = 60000")
+    with Cluster(config=parse(patient), isolation="thread") as cluster:
+        cluster.create_topic("orders")
+        with cluster.producer() as producer:
+            producer.send("orders", b"before").result(20)
+            leader = cluster.leader("orders", 0)
+            cluster.kill(leader)
+            producer.send("orders", b"after a death").result(20)
+        fenced = f"broker {leader} was fenced: broker {leader}'s process has ended (connection refused)"
+        assert fenced in causes(cluster)
+
+
+def test_through_a_proxy_an_isolation_is_noticed_by_its_silence(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
@@ -502,9 +515,6 @@ def test_through_a_proxy_a_death_is_noticed_at_once_and_an_isolation_is_not(
             leader = cluster.leader("orders", 0)
             cluster.kill(leader)
             producer.send("orders", b"after a death").result(20)
-            assert f"broker {leader} was fenced: broker {leader}'s process has ended (connection refused)" in causes(
-                cluster
-            )
             cluster.restart(leader)
             cluster.await_isr("orders")
             leader = cluster.leader("orders", 0)
