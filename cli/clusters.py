@@ -20,7 +20,7 @@ from ..cluster.config.shipped import CONFIGS
 from ..cluster.directory.discovery import existing, find
 from ..cluster.directory.layout import ClusterRefused, FormattedCluster, read_formatted
 from ..cluster.directory.own_secrets import own_access
-from ..cluster.directory.process_registry import failure_of, forget, living
+from ..cluster.directory.process_registry import failure_of, forget, links_of, living
 from ..cluster.directory.registry_status import read_registry_status
 from ..cluster.directory.secret_files import SecretFiles
 from ..cluster.directory.stored_voters import voter_advice
@@ -241,7 +241,8 @@ def _say(sentence: str) -> None:
 def run_down(arguments: argparse.Namespace) -> int:
     from ..cluster.launch.supervisor import stop
 
-    formatted = find(data_of(arguments))
+    directory = data_of(arguments)
+    formatted = existing(directory) if links_of(directory) else find(directory)  # the proxy outlives killed nodes
     ended, stubborn = stop(formatted.directory)
     for process in stubborn:
         print(f"node {process.node} did not stop in time and was killed", file=sys.stderr)

@@ -40,6 +40,12 @@ class LinkPorts(Struct, frozen=True):
     control: str
     ways: tuple[ProxiedLink, ...]
 
+    @property
+    def endpoints(self) -> list[Endpoint]:
+        """All addresses of the proxy."""
+        gates = (address for way in self.ways for address in (way.address, way.broadcast) if address)
+        return [_endpoint(address) for address in (self.control, *gates)]
+
 
 def pairs(config: ClusterConfig) -> Iterator[tuple[NodeConfig, NodeConfig]]:
     """Return every ordered pair of two different nodes."""
@@ -55,13 +61,8 @@ def link_ports(config: ClusterConfig, before: LinkPorts | None, held: HeldPorts 
     if held is None:
         with closing(HeldPorts()) as meanwhile:
             return link_ports(config, before, meanwhile)
-    if before is not None:
-        last = [
-            before.control,
-            *(address for way in before.ways for address in (way.address, way.broadcast) if address),
-        ]
-        if not held.take_again(map(_endpoint, last)):
-            before = None  # a copy of this cluster may listen there: see `ports`
+    if before is not None and not held.take_again(before.endpoints):
+        before = None  # a copy of this cluster may listen there: see `ports`
     known = {} if before is None else {(way.source, way.target): way for way in before.ways}
     free = str(Endpoint(LOOPBACK, 0))
     asked = [free if before is None else before.control]

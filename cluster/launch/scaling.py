@@ -8,6 +8,7 @@ decide which partitions move, and who votes.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -20,6 +21,7 @@ from ..directory.formatting import check_directory, identity_in, later_identity,
 from ..directory.layout import ClusterRefused, FormattedCluster, read_formatted, write_formatted
 from ..directory.process_registry import STOP_PATIENCE, living, terminate
 from ..directory.securing import secure_directories
+from ..node.port_claims import NODES_ADDED
 
 
 def another(formatted: FormattedCluster, node_id: int | None = None, rack: str | None = None) -> NodeConfig:
@@ -71,6 +73,9 @@ def added(formatted: FormattedCluster, nodes: Sequence[NodeConfig], held: HeldPo
     grown = replace(formatted, config=config, directories=directories, free=free)
     secure_directories(grown)
     write_formatted(grown)
+    for process in living(grown.directory):
+        with suppress(PermissionError):  # another user has started the node
+            process.signal(NODES_ADDED)
     return grown
 
 

@@ -21,11 +21,14 @@ import msgspec
 
 from ...transport.endpoints import host_and_port
 from ...transport.node_loop import loop_factory
+from ..config.addresses import share_ports
+from ..config.held_ports import HeldPorts
 from ..config.link_ports import LINKS
 from ..directory.layout import LINKS_LOG, ClusterRefused, FormattedCluster, PortsTaken
 from ..directory.rotating_log import RotatingLog, stamped
 from ..faults.links.commands import Order, ProxyReply
 from ..faults.links.proxy import Proxy
+from .port_claims import claim_ports
 from .reports import NodeReport, ReportChannel
 
 MOST_OF_A_LINE = 1 << 20  # far above any command; input without line ends would fill the memory
@@ -74,7 +77,11 @@ def run_links(formatted: FormattedCluster, channel: ReportChannel, log: Callable
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, over.set)
         await _serve(formatted, over, lambda: channel.tell(NodeReport("listening", LINKS)), log)
 
-    return _run(formatted, main, channel, log)
+    assert formatted.links is not None, "only a cluster with proxied links has a proxy"
+    with closing(HeldPorts()) as held:
+        claim_ports(formatted, held)
+        share_ports(formatted.links.endpoints, held)  # the proxy does not listen for a dead node
+        return _run(formatted, main, channel, log)
 
 
 def _run(

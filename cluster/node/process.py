@@ -20,7 +20,6 @@ from ...storage.disk.interface import StorageError
 from ...storage.identity import ForeignDirectory
 from ...transport.errors import PortTaken, TransportError, with_advice
 from ...transport.node_loop import Ended, Ending, NodeLoop
-from ..config.addresses import share_ports
 from ..config.held_ports import HeldPorts
 from ..config.link_ports import LINKS
 from ..directory.formatting import claim_directory
@@ -31,6 +30,7 @@ from ..faults.disk_and_clock import FAULTS_FILE, InjectionWatcher, allowed
 from ..monitoring.standard_error import StandardError
 from .allocator import keep_freed_memory
 from .blocked_loop import watching_loop
+from .port_claims import NODES_ADDED, claim_ports
 from .reports import NodeReport, ReportChannel
 from .start import finish, opened_node
 
@@ -101,11 +101,10 @@ def run_node(
     interruptible = foreground and signal.getsignal(signal.SIGINT) is not signal.SIG_IGN
     try:
         endings = (signal.SIGTERM, *(signal.SIGINT,) * interruptible)
-        with closing(HeldPorts()) as ports:  # the command that has chosen the ports may end before the cluster does
-            share_ports((endpoint for each in formatted.config.nodes for endpoint in each.endpoints), ports)
-            ended = _live(
-                formatted, node_id, directory, channel, endings, say, None if json_log is None else json_log.event
-            )
+        on_event = None if json_log is None else json_log.event
+        with closing(HeldPorts()) as held:
+            claim_ports(formatted, held)
+            ended = _live(formatted, node_id, directory, held, channel, endings, say, on_event)
     except TransportError as error:
         sentence = f"node {node_id} cannot start: {with_advice(error)}"
         return failed(sentence, error.address if isinstance(error, PortTaken) else "")
@@ -121,6 +120,7 @@ def _live(
     formatted: FormattedCluster,
     node_id: int,
     directory: Path,
+    held: HeldPorts,
     channel: ReportChannel,
     endings: tuple[signal.Signals, ...],
     say: Callable[[str], None],
@@ -140,6 +140,7 @@ def _live(
             say(event.sentence())
 
     signals: dict[int, Callable[[], None]] = dict.fromkeys(endings, lambda: finish(node_loop, node_id, formatted))
+    signals[NODES_ADDED] = lambda: claim_ports(formatted, held)
     if obeying is not None:
         signals[signal.SIGUSR2] = obey
     with opened_node(

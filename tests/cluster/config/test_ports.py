@@ -219,3 +219,29 @@ def test_detached_nodes_hold_the_ports_of_a_dead_one(place: Home) -> None:
         assert not any(map(can_be_chosen, config.node(first.node).endpoints))
     finally:
         place.barnabas("down", "--data", "data")
+
+
+@pytest.mark.parametrize("command", ["broker add", "controller add 2"])
+def test_detached_nodes_hold_the_ports_of_a_dead_one_that_was_added_later(place: Home, command: str) -> None:
+    assert place.barnabas("up", "--detach", "--brokers", "1", "--data", "data").code == 0
+    try:
+        assert place.barnabas(*command.split(), "--data", "data").code == 0
+        _, added = living(place.directory / "data")
+        kill([added])
+        config = read_formatted(place.directory / "data").config
+        assert not any(map(can_be_chosen, config.node(added.node).endpoints))
+    finally:
+        kill(living(place.directory / "data"))
+
+
+def test_a_detached_proxy_holds_its_ports_and_those_of_the_dead_nodes(place: Home) -> None:
+    assert place.barnabas("up", "--detach", "--chaos", "--brokers", "2", "--data", "data").code == 0
+    try:
+        kill(living(place.directory / "data"))
+        formatted = read_formatted(place.directory / "data")
+        assert not any(map(can_be_chosen, formatted.config.node(1).endpoints))
+        for endpoint in formatted.links.endpoints:  # by its claim, because the proxy may still listen
+            with socket.socket(type=socket.SOCK_DGRAM) as claim, pytest.raises(OSError, match="in use"):
+                claim.bind(endpoint)
+    finally:
+        place.barnabas("down", "--data", "data")
