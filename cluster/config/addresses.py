@@ -81,7 +81,7 @@ def parse_address(text: str) -> Endpoint | None:
 
 def free_ports(endpoints: list[Endpoint], held: HeldPorts | None = None) -> list[Endpoint]:
     """Return the same endpoints, with each port 0 replaced by a free port, which `held` holds from now on. No two are
-    equal. Without `held` another program may take them: bind them soon.
+    equal. Without `held` another cluster may choose them: bind them soon.
 
     Raises OSError if it finds no free port after many tries.
     """

@@ -1,13 +1,18 @@
-"""Keeps the ports of a cluster from other programs, also while no node listens there.
+"""Keeps other clusters from choosing the ports of a cluster, also while no node listens there.
 
 A port is held in two ways, and neither accepts a connection. So other nodes are still refused at the port of a dead
 node, which is how they notice its death.
 
-- A *claim* is a UDP socket with the same number on the loopback interface. It keeps other clusters away. A TCP socket
-  cannot do that alone: to a cluster that returns to its last ports, it looks like a connection that has just ended.
-  The nodes share the claims, so the claims outlive a command that starts nodes and ends.
-- On Linux, a TCP socket is bound to the port too, and does not listen. It keeps other programs and outgoing connections
-  away. A node can bind beside it, because both have SO_REUSEADDR. BSD does not allow that.
+- A *claim* is a UDP socket with the same number on the loopback interface. A cluster chooses no port that has a claim.
+  A TCP socket cannot do that alone: to a cluster that returns to its last ports, it looks like a connection that has
+  just ended. The nodes share the claims, so the claims outlive a command that starts nodes and ends.
+- On Linux, the process that has chosen a port also binds a TCP socket to it, and does not listen. While that process
+  lives, the kernel does not give out the port as a free one, and refuses a bind without SO_REUSEADDR. A node can bind
+  beside the socket, because both have this option. BSD does not allow that.
+
+Neither stops a server that asks for the port by its number with SO_REUSEADDR, as most servers do. A claim alone, as
+after `up --detach`, stops no TCP socket. Then the kernel avoids the port only because `addresses.PORTS` is below its
+default range of free ports.
 """
 
 import errno

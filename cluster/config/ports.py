@@ -45,7 +45,7 @@ def _by_purpose(node: NodeConfig) -> dict[int | str, Endpoint]:
 
 
 def chosen_ports(asked: ClusterConfig, before: ClusterConfig | None, held: HeldPorts | None = None) -> ClusterConfig:
-    """Return the same cluster with a free port for each port 0. Another program may take them, unless `held` holds
+    """Return the same cluster with a free port for each port 0. Another cluster may choose them, unless `held` holds
     them.
     """
     if held is None:

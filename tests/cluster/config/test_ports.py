@@ -184,7 +184,7 @@ def test_a_cluster_holds_the_ports_of_a_dead_node_until_it_ends(isolation, monke
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="BSD lets no node bind beside a socket that holds its port")
-def test_another_program_cannot_bind_a_port_that_is_held() -> None:
+def test_a_bind_without_reuse_fails_at_a_port_that_is_held() -> None:
     with closing(HeldPorts()) as held, socket.socket() as other:
         [endpoint] = free_ports([Endpoint("127.0.0.1", 0)], held)
         with pytest.raises(OSError, match="in use"):
