@@ -31,10 +31,15 @@ SLOWEST = {
 def pytest_configure(config: pytest.Config) -> None:
     """Properties get the same examples in each run, unless `--hypothesis-seed` asks for others. A machine may be busy,
     so no example fails because it took long.
+
+    Hypothesis also draws the constants of the modules that a worker has loaded so far. That changes the examples, and
+    each worker must read all those files. So only the search does it. Hypothesis has no setting for this.
     """
     same = config.getoption("--hypothesis-seed", None) is None
     settings.register_profile("barnabas", derandomize=same, deadline=None, suppress_health_check=[HealthCheck.too_slow])
     settings.load_profile("barnabas")
+    if same and (providers := sys.modules.get("hypothesis.internal.conjecture.providers")):
+        providers.is_local_module_file = lambda path: False
 
 
 @pytest.fixture(autouse=True)
@@ -99,13 +104,14 @@ def pytest_make_collect_report(collector: pytest.Collector):
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Tests of a file that share a fixture run in one worker, so that for example their cluster is started once. Any
-    worker may take any other test.
+    """The quick tests of a file run in one worker, because each visit to a file costs a check for leaks. So do tests
+    that share a fixture, so that for example their cluster is started once. Any worker may take any other test.
     """
     if os.environ.get("PYTEST_XDIST_WORKER"):
         items.sort(key=lambda item: item.path.name not in SLOWEST)
     for item in items:
         assert isinstance(item, pytest.Function)
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
-        if any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
+        quick = not (item.get_closest_marker("long") or item.get_closest_marker("search"))
+        if quick or any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
             item.add_marker(pytest.mark.xdist_group(item.path.name))

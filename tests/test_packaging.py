@@ -22,8 +22,6 @@ LINKS = ROOT / "src" / "barnabas"
 LAYERS = ["storage", "actors", "transport", "client", "registry", "cluster", "testing", "simulation", "bench", "cli"]
 OUTSIDE = {"src", "tests", "docs", "build", "dist"}  # folders of the repository that are not part of the package
 
-pytestmark = pytest.mark.xdist_group("packaging")  # one worker parses each file once
-
 
 def folders() -> list[Path]:
     return [path for path in sorted(ROOT.iterdir()) if path.is_dir() and (path / "__init__.py").is_file()]
