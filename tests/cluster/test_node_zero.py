@@ -17,6 +17,7 @@ from barnabas.cluster.launch.readiness import await_metadata, catch_up
 from barnabas.simulation.run import LEAST_WORK, Options, simulate
 from barnabas.simulation.swarm import Shape
 from support.real_clusters import eventually
+from support.seeds import further
 
 FROM_ZERO = parse("".join(f"[[node]]\nid = {node}\n" for node in range(3)))
 
@@ -74,7 +75,7 @@ def test_node_0_leads_dies_and_returns_and_commands_reach_only_this_node(capsys)
         consumer.close()
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.search) for seed in (2, 3))])
+@pytest.mark.parametrize("seed", [1, *further(2, 3)])
 def test_simulated_nodes_from_0_keep_their_promises(seed):
     shape = Shape(first_id=0, partitions=3, producers=1, unsafe_producers=0, consumers=1, combined=seed != 2)
     report = simulate(seed, 8, Options(shape=shape, workloads=() if seed == 1 else ("groups", "changes")))

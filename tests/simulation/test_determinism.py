@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 import barnabas
+from support.seeds import further
 
 _QUORUM = """
 import sys
@@ -69,7 +70,7 @@ def _python(minor: int) -> str | None:
     return None
 
 
-@pytest.mark.parametrize("seed", [1, 4])
+@pytest.mark.parametrize("seed", [1, *further(4)])
 def test_a_quorum_leaves_the_same_trace_in_two_processes(seed: int) -> None:
     program = _QUORUM.format(tests=str(Path(__file__).parents[1]), seed=seed)
     first = _run(program, "1")

@@ -13,6 +13,7 @@ from barnabas.simulation.network import NEVER, HostileNetwork, NetworkRates, bot
 from barnabas.simulation.swarm import Shape
 from barnabas.storage.disk.interface import DiskFull
 from support.logs import batch
+from support.seeds import seeds
 from support.worlds.cluster_world import MS, Cluster
 
 
@@ -53,7 +54,7 @@ def cut_off(cluster: Cluster, name: str) -> HostileNetwork:
     return network
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(1, 3))
 def test_a_write_that_the_new_leader_commits_is_acknowledged(seed):
     cluster = with_hung_leader(seed)
     writer = Writer(cluster)

@@ -13,6 +13,7 @@ from barnabas.simulation.workloads.classic_members import ClassicMemberActor
 from barnabas.simulation.workloads.group_application import GROUP
 from barnabas.storage.disk.memory import MemoryDisk
 from support.scenes.classic_scene import subscription
+from support.seeds import further
 
 
 class KafkaConsumer(ClassicMemberActor):
@@ -35,7 +36,7 @@ class KafkaConsumer(ClassicMemberActor):
         """It reads no records, so it must not move the offsets of the real consumers."""
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.search) for seed in (2, 3))])
+@pytest.mark.parametrize("seed", [1, *further(2, 3)])
 def test_no_partition_has_two_owners_while_the_protocol_and_the_coordinator_change(seed: int) -> None:
     stage = GroupStage(seed, {"members": 1, "slow_us": 300_000, "session_ms": 8_000, "rebalance_ms": 8_000})
     stage.open()

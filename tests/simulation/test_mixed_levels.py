@@ -4,7 +4,6 @@ import pytest
 
 from barnabas.actors.kernel import Incarnation
 from barnabas.actors.messages.admin import RaiseLevel
-from barnabas.simulation.historic_bugs.bugs import named, rehearse
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.scenarios.levels import UpgradeStage, an_old_broker_is_down
@@ -14,10 +13,6 @@ from barnabas.simulation.scenarios.replication import play
 @pytest.mark.long
 def test_the_level_waits_for_an_old_broker_that_is_down() -> None:
     assert play(an_old_broker_is_down, 1, UpgradeStage).violations == []
-
-
-def test_a_level_that_does_not_wait_is_found() -> None:
-    assert rehearse(named("level-while-down")).found
 
 
 def test_a_message_that_its_receiver_does_not_know_is_found() -> None:

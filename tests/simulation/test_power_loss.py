@@ -13,6 +13,7 @@ from barnabas.simulation.run import measured
 from barnabas.simulation.scenarios.disks import rot
 from barnabas.simulation.scenarios.replication import ScenarioStage
 from barnabas.storage.disk.memory import MemoryDisk
+from support.seeds import further, seeds
 
 
 def _under_load(seed: int, *, flusher: bool) -> ScenarioStage:
@@ -53,7 +54,7 @@ def _all_lose_power(seed: int, *, flusher: bool) -> Report:
     return measured(stage, body)
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", seeds(1, 2))
 def test_a_loss_of_power_of_all_loses_nothing(seed: int) -> None:
     report = _all_lose_power(seed, flusher=True)
     assert report.violations == []
@@ -61,14 +62,14 @@ def test_a_loss_of_power_of_all_loses_nothing(seed: int) -> None:
     assert report.premises["DURABLE"] >= 6  # each log of brokers and controllers was checked after the restart
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", seeds(1, 2))
 def test_without_the_flusher_it_is_noticed(seed: int) -> None:
     report = _all_lose_power(seed, flusher=False)
     assert report.violations
     assert report.violations[0].partition(" ")[0] in {"DURABLE", "P7"}, report.violations[0]
 
 
-@pytest.mark.parametrize("seed", [0, 2])
+@pytest.mark.parametrize("seed", [0, *further(2)])
 @pytest.mark.long
 def test_without_the_flusher_clients_notice_too(seed: int) -> None:
     """The same, but only clients are checked: acknowledged records are gone.

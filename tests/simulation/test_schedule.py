@@ -9,6 +9,7 @@ from barnabas.simulation.registry import commands
 from barnabas.simulation.run import Options, Simulation, measured
 from barnabas.simulation.schedule import Schedule, Step
 from barnabas.simulation.workloads.groups import CLASSIC, AskCommitted, BeginAgain, GroupsWorkload
+from support.seeds import further
 
 SECONDS = 6.0
 
@@ -31,7 +32,7 @@ def _until_healed(seed: int, schedule: Schedule | None = None) -> tuple[str, Sch
     return traces[0], report.schedule
 
 
-@pytest.mark.parametrize("seed", [3, 4])
+@pytest.mark.parametrize("seed", [3, *further(4)])
 def test_a_schedule_that_was_saved_plays_the_same_run(seed: int) -> None:
     trace, schedule = _until_healed(seed)
     saved = Schedule.load(schedule.dump())

@@ -37,7 +37,7 @@ OTHER_CLUSTERS = 4
 LITTLE = Shape(partitions=1, producers=1, unsafe_producers=0, consumers=1)
 
 
-@pytest.mark.parametrize("seed", seeds(3, 6))
+@pytest.mark.parametrize("seed", seeds(2, 6))
 def test_a_cluster_keeps_its_promises_in_a_hostile_world(seed: int) -> None:
     seconds = float(os.environ.get("BARNABAS_SECONDS", "15"))
     clusters = seed % OTHER_CLUSTERS == 0

@@ -11,7 +11,7 @@ from barnabas.registry.records import LEVELS, Config, Key, Version, key_of
 from barnabas.registry.subjects import Subjects
 
 FULL, BACKWARD, FORWARD, NEITHER = {"BACKWARD", "FORWARD", "FULL"}, {"BACKWARD"}, {"FORWARD"}, set()
-SEEDS = [range(40), pytest.param(range(40, 540), marks=pytest.mark.long)]
+SEEDS = [range(40), pytest.param(range(40, 540), marks=pytest.mark.search)]
 _JUNK = [None, True, -1, 0, 1.5, 10**30, "", "a", "int", "R", "record", "a.", [], [[]], ["a", "a"], {}, {"type": {}}]
 
 

@@ -7,13 +7,19 @@ import os
 import pytest
 
 
-def seeds(always: int, in_all: int, *, long: bool = False) -> list[object]:
-    """Parameters of a test. With `long`, the first few are long tests. `BARNABAS_SEEDS=100:200` names other seeds,
-    which then all run.
+def seeds(always: int, in_all: int, *, also: int | None = None, long: bool = False) -> list[object]:
+    """Parameters of a test. The seed `also` runs with the first few. With `long`, these are long tests.
+    `BARNABAS_SEEDS=100:200` names other seeds, which then all run.
     """
     chosen = os.environ.get("BARNABAS_SEEDS")
     if chosen:
         first, _, last = chosen.partition(":")
         return list(range(int(first), int(last)))
     first_tier = [pytest.mark.long] if long else []
-    return [pytest.param(seed, marks=first_tier if seed < always else pytest.mark.search) for seed in range(in_all)]
+    first_few = {*range(always), also}
+    return [pytest.param(seed, marks=first_tier if seed in first_few else pytest.mark.search) for seed in range(in_all)]
+
+
+def further(*chosen: object) -> list[object]:
+    """Parameters that only the search runs, for a test whose seeds do not count from 0."""
+    return [pytest.param(seed, marks=pytest.mark.search) for seed in chosen]

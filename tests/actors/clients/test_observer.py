@@ -26,6 +26,7 @@ from barnabas.cluster import Cluster as RealCluster
 from barnabas.cluster.directory.event_file import RecordedEvent, happened
 from barnabas.simulation.network import HostileNetwork, NetworkRates
 from barnabas.simulation.world import Boot, Host, World
+from support.seeds import seeds
 from support.worlds.cluster_world import NODES, Cluster
 
 
@@ -168,7 +169,7 @@ def test_every_event_is_told_once_and_in_order_also_across_a_crash() -> None:
     assert f"broker {follower[1:]} was unfenced" in sentences
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(1, 4))
 def test_an_observer_converges_to_the_truth_though_a_fifth_of_everything_is_lost_doubled_or_late(seed: int) -> None:
     rates = NetworkRates(stream=False, loss=0.2, duplicate=0.1, old_duplicate=0.02, broadcast_loss=0.3, mean_us=3_000)
     cluster = watched(seed, rates)

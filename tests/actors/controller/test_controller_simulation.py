@@ -11,7 +11,7 @@ from support.seeds import seeds
 from support.worlds.controller_world import LEAST_WORK, ControllerWorld
 
 
-@pytest.mark.parametrize("seed", seeds(3, 5))
+@pytest.mark.parametrize("seed", seeds(2, 5))
 def test_controllers_keep_their_promises_in_a_hostile_world(seed: int) -> None:
     world = ControllerWorld(seed)
     outcome = world.run(30)

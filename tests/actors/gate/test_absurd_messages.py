@@ -16,6 +16,7 @@ from barnabas.actors.messages.groups import GroupHeartbeat, Plan, PlanShare, Top
 from barnabas.actors.metadata import broker_configs, topic_configs
 from barnabas.storage.records.batch import Record, encode_batch
 from barnabas.transport.codec import Codec
+from support.seeds import seeds
 from support.worlds.cluster_world import NODES
 from support.worlds.gate_world import ANN, ME, ROOT, Guarded, requests
 
@@ -126,8 +127,7 @@ def test_a_user_without_acls_changes_nothing():
     assert cluster.state() == before
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(1, 3, long=True))
 def test_a_super_user_ends_no_node(seed):
     cluster = Absurd(seed)
     cluster.bombard(ROOT, 600, cluster.examples())

@@ -18,6 +18,7 @@ from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
 from barnabas.storage.records.batch import decode_batch
 from support.scenes.classic_scene import RANGE, STICKY, Classic
 from support.scenes.group_scene import HOME, ORDERS, PENS, Scene
+from support.seeds import seeds
 
 STEPS = 120
 
@@ -109,7 +110,7 @@ class Talk:
         self.scene.move(TopicName(PENS.id, "pens", count))
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", seeds(4, 12))
 def test_another_coordinator_reads_the_same_out_of_the_log(seed: int) -> None:
     talk = Talk(seed)
     sizes = set()

@@ -32,6 +32,7 @@ from barnabas.actors.messages.groups import GroupReply
 from barnabas.storage.records.batch import decode_batch
 from support.scenes.classic_scene import Classic, subscription
 from support.scenes.group_scene import ORDERS, Member, Scene
+from support.seeds import seeds
 
 ALL = list(range(ORDERS.partitions))
 RETRIED = {ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}
@@ -181,7 +182,7 @@ def test_a_conversion_in_any_phase_of_a_cooperative_rebalance_takes_no_partition
     assert run(a, p, q) == [2, 2, 2]
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", seeds(8, 25))
 def test_no_partition_has_two_readers_while_members_and_coordinators_come_and_go(seed: int) -> None:
     random = Random(seed)
     scene = Scene(GroupCoordinatorSettings(small_group=random.choice((1, 20))))

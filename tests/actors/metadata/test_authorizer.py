@@ -11,6 +11,7 @@ from barnabas.actors.metadata import authorizer as module
 from barnabas.actors.metadata.acl_index import AclIndex
 from barnabas.actors.metadata.authorizer import Authorizer, Identity, Policy
 from barnabas.client import acls_for
+from support.seeds import seeds
 
 TOPIC, GROUP = ResourceType.TOPIC, ResourceType.GROUP
 NAMES = ["a", "ab", "abc", "b", "ba", "*", "*a"]
@@ -65,7 +66,7 @@ def authorizer_of(*groups, allow_everyone=False):
     return Authorizer(index, Policy(frozenset({"User:root"}), allow_everyone))
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(2, 4))
 def test_decisions_agree_with_the_obvious_rules_while_acls_come_and_go(seed):
     random, index, acls, outcomes = Random(seed), AclIndex(), set(), set()
     policy = Policy(frozenset({"User:root"}), allow_everyone=bool(seed % 2))

@@ -56,7 +56,7 @@ def test_text_and_a_descriptor_with_any_file_name_are_the_same_schema():
     assert parse(serialized(file)).formatted("serialized") == schema.formatted("serialized")
 
 
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 70), marks=pytest.mark.long)], ids=str)
+@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 70), marks=pytest.mark.search)], ids=str)
 def test_the_text_of_a_random_file_compiles_to_the_same_descriptor(seeds):
     references = {"options.proto": OPTIONS}
     originals = compile_all([RandomFile(seed).text for seed in seeds], references)
