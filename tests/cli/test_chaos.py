@@ -324,6 +324,7 @@ def test_a_pipeline_copies_each_record_once_while_its_coordinator_and_an_applica
     assert found["every input is once in the output"].endswith("killed applications: 1")
 
 
+@pytest.mark.long
 def test_a_scenario_that_is_made_to_lose_is_seen_to_lose_and_says_what(place: Home) -> None:
     done = place.barnabas(
         "chaos", "run", "acks1-kill-leader", "--seconds", "4", "--seed", "5", "--out", "run", "--json", timeout=110

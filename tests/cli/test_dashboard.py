@@ -108,6 +108,7 @@ def terminal(place: Home, *words: str, size: tuple[int, int] = (80, 24)) -> Iter
         made.close()
 
 
+@pytest.mark.long
 def test_a_node_is_killed_by_a_key_and_the_screen_says_so_and_why_and_brings_it_back(place: Home) -> None:
     with Cluster(brokers=3, data=place.directory / "data") as cluster:
         cluster.create_topic("orders", partitions=3)

@@ -47,6 +47,7 @@ def test_the_demo_tells_its_story_in_plain_lines(place: Home) -> None:
 
 
 @pytest.mark.parametrize("line", [1, 4])
+@pytest.mark.long
 def test_the_demo_leaves_nothing_behind_on_ctrl_c(place: Home, line: int) -> None:
     with place.begin(["-m", "barnabas", "demo"]) as demo:
         assert demo.stdout is not None

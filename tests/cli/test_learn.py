@@ -39,6 +39,7 @@ def test_every_idea_of_the_talk_has_a_lesson() -> None:
     assert all(lesson.run.__doc__ for lesson in LESSONS)
 
 
+@pytest.mark.long
 def test_a_lesson_whose_claim_does_not_hold_fails_and_says_so(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

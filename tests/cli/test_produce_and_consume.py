@@ -313,6 +313,7 @@ def test_a_failure_is_told_while_nothing_is_typed(cluster: Cluster) -> None:
         )
 
 
+@pytest.mark.long
 def test_on_a_terminal_progress_is_shown_and_taken_away(cluster: Cluster, topic: str, tmp_path: Path) -> None:
     (tmp_path / "lines").write_text("a line\n" * 300_000)
     seen = on_terminal(

@@ -48,6 +48,7 @@ def test_a_run_is_told(capsys: pytest.CaptureFixture[str]) -> None:
     assert " t0-0 leader_epoch=" in out or " t0-0 offset=" in out
 
 
+@pytest.mark.long
 def test_a_bug_is_found(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     words = ["simulate", "--bug", "ack-before-replication", "--at-most", "5", "--jobs", "1", "--save", str(tmp_path)]
     assert main([*words, "--json"]) == 0

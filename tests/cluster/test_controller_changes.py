@@ -118,6 +118,7 @@ def test_an_edited_file_adds_observers_and_only_calls_change_the_voters(tmp_path
         threads(tmp_path, local(1)).start()
 
 
+@pytest.mark.long
 def test_a_fork_never_speaks_to_the_quorum_of_its_original() -> None:
     """After a change, the metadata log has the addresses of the original's voters."""
     with Cluster(isolation="thread") as cluster, cluster.admin() as admin:
@@ -134,6 +135,7 @@ def test_a_fork_never_speaks_to_the_quorum_of_its_original() -> None:
 
 
 @pytest.mark.filterwarnings("ignore:node . cannot start")
+@pytest.mark.long
 def test_a_recovery_keeps_the_logs_and_records_that_its_metadata_does_not_know(tmp_path: Path, capsys: Capture) -> None:
     """The surviving controller missed a topic, and that broker 1 fell out of the in-sync replicas."""
     config = load(CONFIGS / "separate-controllers.toml")

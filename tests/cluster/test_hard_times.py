@@ -26,6 +26,8 @@ id = 2
 [[node]]
 id = 3
 """
+pytestmark = pytest.mark.long
+
 MB = 1_000_000
 
 

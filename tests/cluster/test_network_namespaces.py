@@ -118,6 +118,7 @@ def place(tmp_path: Path) -> Iterator[Home]:
         yield made
 
 
+@pytest.mark.long
 def test_a_cluster_on_three_addresses_serves_and_goes_on_when_one_of_them_is_cut_off(
     place: Home, networks: Networks
 ) -> None:

@@ -22,6 +22,7 @@ from support.seeds import further
 FROM_ZERO = parse("".join(f"[[node]]\nid = {node}\n" for node in range(3)))
 
 
+@pytest.mark.long
 def test_node_0_leads_dies_and_returns_and_commands_reach_only_this_node(capsys):
     def run(*words):
         assert main.main([*words, "--data", str(cluster.directory)]) == 0

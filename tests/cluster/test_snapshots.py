@@ -46,6 +46,7 @@ def filled():
             yield cluster, state
 
 
+@pytest.mark.long
 def test_writing_deleting_and_restarting_in_two_forks_changes_nothing_else(filled):
     cluster, state = filled
     before = digests(state.directory)
@@ -92,6 +93,7 @@ def test_a_restore_works_after_a_controller_was_killed_while_it_replaced_a_file(
     assert read(cluster, 4) == ORDERS
 
 
+@pytest.mark.long
 def test_clients_that_outlive_a_restore_lose_no_record_and_see_no_counter_go_back(filled):
     cluster, state = filled
     cluster.restore(state)

@@ -169,6 +169,7 @@ def test_no_user_can_fetch_a_credential_not_even_a_super_user(cluster, tmp_path)
 
 
 @at_limit("guard.MAX_CHECKS")
+@pytest.mark.long
 def test_a_client_that_has_logged_in_passes_a_full_queue_of_wrong_passwords(cluster, user, monkeypatch):
     free, costs, fits = threading.Event(), set(), passwords._fits
 

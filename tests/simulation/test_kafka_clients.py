@@ -79,7 +79,10 @@ def test_a_producer_sends_nothing_on_a_new_connection_before_it_has_taken_back_t
     assert play(scenario, 1, KafkaStage).violations == []
 
 
-@pytest.mark.parametrize("protocol", ["classic", "consumer", "both"])
+@pytest.mark.parametrize(
+    "protocol",
+    [pytest.param("classic", marks=pytest.mark.long), pytest.param("consumer", marks=pytest.mark.long), "both"],
+)
 def test_members_share_the_partitions_while_members_and_the_coordinator_change(protocol: str) -> None:
     def scenario(stage: ScenarioStage) -> None:
         stage.until(lambda: owned(stage) == [1, 1, 1])
@@ -96,6 +99,7 @@ def test_members_share_the_partitions_while_members_and_the_coordinator_change(p
     assert report.premises["G9"] > 0 < report.counts["commits"]
 
 
+@pytest.mark.long
 def test_classic_members_with_slow_applications_join_again_in_time() -> None:
     """Found by seed 302922408148470: they heard of a rebalance too late, and removed each other without end."""
     slow = {"members": 2, "classic": 0, "session_ms": 8_000, "rebalance_ms": 3_000, "slow_us": 2_000_000}
@@ -148,6 +152,7 @@ def test_all_records_of_a_script_that_closes_at_once_are_read() -> None:
         assert play(a_script_writes_and_closes, 1, KafkaStage).broken == "K1"
 
 
+@pytest.mark.long
 def test_a_schedule_with_kafka_clients_plays_the_same_run() -> None:
     figures = {"kafka": {"share": 1.0, "protocol": "both", "split": 0.4, "stall": 0.005, "every_us": 200_000}}
     first = simulate(1, 4, Options(shape=LITTLE, workloads=("groups", "kafka"), figures=figures, settle=False))

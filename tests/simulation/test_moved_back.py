@@ -6,6 +6,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
+
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.state_views import replicas_of
 from barnabas.simulation.swarm import Shape
@@ -24,6 +26,7 @@ SHAPE = Shape(
 )
 
 
+@pytest.mark.long
 def test_a_copy_that_went_and_comes_back_is_there_after_a_kill_before_the_next_checkpoint() -> None:
     """Found by seed 30065: the broker was killed 30 ms after the partition had returned (DURABLE)."""
     simulation = Simulation(

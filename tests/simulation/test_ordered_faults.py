@@ -30,6 +30,7 @@ def test_every_plot_finds_something_to_do_in_a_usual_cluster() -> None:
         assert any(isinstance(fault, Fault) for fault in drawn), name
 
 
+@pytest.mark.long
 def test_what_waits_for_a_word_strikes_once_when_it_is_said() -> None:
     run = Simulation(1, Options(shape=APART, faults=False, workloads=(), settle=False))
     drawn: list[str] = []
@@ -99,6 +100,7 @@ def test_an_intense_run_has_one_sequence_in_a_cluster_where_it_may_happen_or_a_f
     assert all(len(swarm.weights) > 3 for swarm in drawn if not swarm.in_turn)
 
 
+@pytest.mark.long
 def test_a_story_is_told_to_its_end_before_another_one_begins() -> None:
     options = Options(shape=APART, workloads=(), intense=True, weights={"idle_elections": 1.0}, settle=False)
     run = Simulation(3, options)

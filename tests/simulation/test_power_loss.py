@@ -89,7 +89,7 @@ def test_without_the_flusher_clients_notice_too(seed: int) -> None:
     assert lost & {"lost-write", "unseen", "inconsistent-offsets", "realtime-order", "stale-latest"}, lost
 
 
-@pytest.mark.parametrize("place", [0, 1])
+@pytest.mark.parametrize("place", [0, pytest.param(1, marks=pytest.mark.long)])
 def test_a_tail_that_rotted_away_is_not_what_all_go_by(place: int) -> None:
     """Above the recovery point damage looks like an unfinished write. The machine with the damaged log starts first,
     and the damaged records were acknowledged.

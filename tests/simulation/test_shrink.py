@@ -29,6 +29,7 @@ def failing() -> Schedule:
     return replace(report.schedule, bugs=(BUG,))
 
 
+@pytest.mark.long
 def test_a_failing_run_is_made_small() -> None:
     lines: list[str] = []
     schedule = failing()

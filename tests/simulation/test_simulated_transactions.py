@@ -33,7 +33,15 @@ def test_about_a_third_of_all_seeds_have_transactions_unless_all_are_asked_to() 
     assert count(Options(always="transactions")) == 60
 
 
-@pytest.mark.parametrize("clients", ["librdkafka", "java", "java-v2", "native"])
+@pytest.mark.parametrize(
+    "clients",
+    [
+        "librdkafka",
+        pytest.param("java", marks=pytest.mark.long),
+        pytest.param("java-v2", marks=pytest.mark.long),
+        "native",
+    ],
+)
 def test_each_client_commits_aborts_and_feeds_the_pipeline(clients: str) -> None:
     report = simulate(1, 5, without_faults(clients))
     assert report.violations == []
@@ -41,10 +49,12 @@ def test_each_client_commits_aborts_and_feeds_the_pipeline(clients: str) -> None
     assert [promise for promise in tested if promise not in report.premises] == []
 
 
+@pytest.mark.long
 def test_a_late_end_reaches_the_next_transaction_under_v1() -> None:
     assert simulate(1, 10, without_faults("librdkafka")).premises["V1 late EndTxn"] > 0
 
 
+@pytest.mark.long
 def test_a_schedule_with_transactions_is_replayed_from_its_file(tmp_path) -> None:
     report = simulate(1, 3, Options(shape=SMALL, workloads=("transactions",), settle=False))
     path = tmp_path / "schedule.jsonl"

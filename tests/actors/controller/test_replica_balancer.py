@@ -16,7 +16,7 @@ from barnabas.bench.placement import by_ring, candidates, measure, most, row, sh
 PAGE = Path(__file__).resolve().parents[3] / "docs" / "internals" / "performance.md"
 
 
-@pytest.mark.parametrize("brokers", [3, 4, 10, 100])
+@pytest.mark.parametrize("brokers", [3, *(pytest.param(more, marks=pytest.mark.long) for more in (4, 10, 100))])
 def test_ten_thousand_partitions_move_as_little_as_promised(brokers: int) -> None:
     figures = measure(brokers)
     assert max(figures.most, figures.added_most, figures.removed_most) <= 1.25

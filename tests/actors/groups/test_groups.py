@@ -589,6 +589,7 @@ def test_an_event_names_the_first_causes_of_an_assignment_and_counts_the_others(
     assert (assigned.members, assigned.cause) == (8, "b joined; c joined; d joined; and 4 more")
 
 
+@pytest.mark.long
 def test_a_join_costs_the_same_in_a_group_that_is_ten_times_as_large() -> None:
     def joins(members: int) -> Callable[[], None]:
         scene = Scene(GroupCoordinatorSettings(small_group=1, interval_per_member_ms=1_000), [ORDERS])

@@ -184,6 +184,7 @@ def test_a_start_waits_for_the_first_lease_of_a_broker(monkeypatch: pytest.Monke
         assert connection.getresponse().read() == b"ready\n"
 
 
+@pytest.mark.long
 def test_a_broker_that_is_added_without_a_controller_is_not_said_to_serve(tmp_path: Path) -> None:
     code = """
     from barnabas.cli.main import main
@@ -313,6 +314,7 @@ def test_a_program_is_warned_of_a_node_that_cannot_start(place: Home) -> None:
 
 
 @pytest.mark.parametrize("isolation", ["thread", "process"])
+@pytest.mark.long
 def test_a_restart_without_nodes_restarts_all_of_them(isolation) -> None:
     with Cluster(3, isolation=isolation) as cluster:
         cluster.create_topic("orders")

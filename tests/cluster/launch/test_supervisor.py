@@ -332,6 +332,7 @@ def test_a_killed_leader_comes_back_with_its_data_and_everything_is_read(place: 
     assert (out, err, program.returncode) == ("[b'before', b'meanwhile', b'after']\n", "", 0)
 
 
+@pytest.mark.long
 def test_starting_and_stopping_leaves_nothing_behind(place: Home) -> None:
     code = """
     import os, socket, threading

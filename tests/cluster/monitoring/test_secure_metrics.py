@@ -14,7 +14,9 @@ from barnabas.client import acls_for
 from support.certificates import client_context
 
 
-@pytest.mark.parametrize(("security", "statuses"), [("tls", [200] * 4), ("login", [401, 401, 403, 200])])
+@pytest.mark.parametrize(
+    ("security", "statuses"), [pytest.param("tls", [200] * 4, marks=pytest.mark.long), ("login", [401, 401, 403, 200])]
+)
 def test_metrics_need_what_the_cluster_file_says_and_health_checks_no_login(tmp_path, security, statuses):
     data, file = tmp_path / "data", tmp_path / "cluster.toml"
     file.write_text(

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from contextlib import ExitStack
 
+import pytest
+
 from barnabas import Admin, Producer
 from support.real_clusters import eventually
 
@@ -19,6 +21,7 @@ with Cluster(1) as cluster:
 """
 
 
+@pytest.mark.long
 def test_a_node_serves_with_more_partitions_and_idle_connections_than_descriptors():
     with ExitStack() as stack:
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}

@@ -144,6 +144,7 @@ def test_topic_defaults_are_those_of_the_last_file_until_there_is_another(tmp_pa
     assert retention(parse(file.format(3_600_000))) == "3600000"
 
 
+@pytest.mark.long
 def test_starting_and_stopping_leaves_nothing_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     threads, descriptors = set(threading.enumerate()), open_descriptors()

@@ -37,6 +37,7 @@ def test_so_do_the_answers_to_users_with_too_few_and_with_the_needed_acls():
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_like_kafka_removes_differences() -> None:
     known = tomllib.loads((TOOL / "differences.toml").read_text())["difference"]
     assert sum(not difference.get("default_only") for difference in known) <= 7
@@ -48,6 +49,7 @@ def test_at_most_twenty_differences_remain() -> None:
     assert len(tomllib.loads((TOOL / "differences.toml").read_text())["difference"]) <= 20
 
 
+@pytest.mark.long
 def test_another_field_and_a_missing_answer_fail_the_check(tmp_path: Path) -> None:
     [recorded] = TOOL.glob("*[0-9].jsonl")
     changed = recorded.read_text().replace('"high_watermark":3', '"high_watermark":4').replace("SaslHandshake", "Gone")
