@@ -29,14 +29,20 @@ SLOWEST = {
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Properties get the same examples in each run, unless `--hypothesis-seed` asks for others. A machine may be busy,
-    so no example fails because it took long.
+    """Properties get the same examples in each run, unless `--hypothesis-seed` asks for others, and twice as many.
+    A machine may be busy, so no example fails because it took long.
 
     Hypothesis also draws the constants of the modules that a worker has loaded so far. That changes the examples, and
     each worker must read all those files. So only the search does it. Hypothesis has no setting for this.
     """
     same = config.getoption("--hypothesis-seed", None) is None
-    settings.register_profile("barnabas", derandomize=same, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+    settings.register_profile(
+        "barnabas",
+        derandomize=same,
+        max_examples=50 if same else 100,
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
+    )
     settings.load_profile("barnabas")
     if same and (providers := sys.modules.get("hypothesis.internal.conjecture.providers")):
         providers.is_local_module_file = lambda path: False

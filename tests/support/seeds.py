@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 import pytest
+from hypothesis import settings
 
 
 def seeds(always: int, in_all: int, *, also: int | None = None, long: bool = False) -> list[object]:
@@ -23,3 +24,8 @@ def seeds(always: int, in_all: int, *, also: int | None = None, long: bool = Fal
 def further(*chosen: object) -> list[object]:
     """Parameters that only the search runs, for a test whose seeds do not count from 0."""
     return [pytest.param(seed, marks=pytest.mark.search) for seed in chosen]
+
+
+def examples(in_search: int) -> int:
+    """`max_examples` of a property that needs many. The other tiers draw the same share of them as of the usual 100."""
+    return in_search * settings().max_examples // 100

@@ -30,6 +30,7 @@ from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.transport import codec
 from barnabas.transport.codec import AnotherVersion, Codec, ProtocolError
 from support.limits import at_limit
+from support.seeds import examples
 
 KINDS = wire_messages()
 INTEGERS = st.integers(-(2**63), 2**63 - 1)
@@ -162,14 +163,14 @@ def test_one_codec_serves_many_messages() -> None:
 # --- What is not a message ---
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(junk=st.lists(st.binary(max_size=60), max_size=3))
 def test_random_bytes_raise_only_protocol_errors(junk: list[bytes]) -> None:
     with pytest.raises(ProtocolError):
         Codec().decode(junk)
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(kind=st.sampled_from(KINDS), data=st.data(), place=st.integers(0, 10_000), byte=st.integers(0, 255))
 def test_a_message_with_a_changed_byte_is_a_message_or_a_protocol_error(
     kind: type[Message], data: st.DataObject, place: int, byte: int

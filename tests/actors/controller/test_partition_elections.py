@@ -35,6 +35,7 @@ from barnabas.actors.metadata.records import (
     TopicCreated,
 )
 from barnabas.actors.metadata.state import PartitionState
+from support.seeds import examples
 
 T = TopicId("T" * 22)
 P = Partition(T, 0)
@@ -397,7 +398,7 @@ def _only(state: PartitionState) -> PartitionState:
     return PartitionState(P, state.replicas, state.isr, (), (), state.leader, state.leader_epoch, state.partition_epoch)
 
 
-@settings(max_examples=150)
+@settings(max_examples=examples(150))
 @given(st.integers(0, 1 << 32), st.integers(1, 5), st.integers(1, 3), st.sampled_from(["fsync", "os"]))
 def test_isr_and_elr_always_hold_all_that_was_committed(
     seed: int, count: int, min_insync: int, durability: str
@@ -442,7 +443,7 @@ def test_isr_and_elr_always_hold_all_that_was_committed(
             assert ends[member] >= committed, f"b{member} has {ends[member]} of {committed}: {state}"
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(st.integers(0, 1 << 32), st.integers(2, 5), st.integers(1, 3))
 def test_whoever_leads_has_everything_committed_although_too_few_disks_lie(
     seed: int, count: int, min_insync: int

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from barnabas.actors.groups.assignors import ASSIGNORS, Applicant, Shares, plan_problem, ranges, uniform
 from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
+from support.seeds import examples
 
 ORDERS, PENS, BIG = (TopicName(TopicId(f"T{n}"), f"t{n}", partitions) for n, partitions in enumerate((6, 6, 900)))
 
@@ -52,7 +53,7 @@ def test_every_partition_goes_to_exactly_one_who_subscribes_to_it(
 
 
 @given(applicants=groups())
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 def test_uniform_is_even_and_stays_as_it_is(applicants: list[Applicant]) -> None:
     shares = uniform(applicants)
     assert uniform(again(applicants, shares)) == shares

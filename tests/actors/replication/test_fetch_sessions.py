@@ -24,6 +24,7 @@ from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log
 from support.logs import P0, WALL_MS, batch, content, grow, new_log
 from support.recording import Recording
+from support.seeds import examples
 
 ROUTE = Address("@2/broker")
 P1 = Partition(P0.topic, 1)
@@ -493,7 +494,7 @@ STEPS = st.lists(
 )
 
 
-@settings(max_examples=250)
+@settings(max_examples=examples(250))
 @given(steps=STEPS, words=st.text("abc", max_size=6), own=st.text("xy", max_size=3))
 def test_over_any_channel_the_follower_ends_with_the_leaders_log(
     steps: list[tuple[str, int]], words: str, own: str

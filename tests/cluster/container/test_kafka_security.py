@@ -13,6 +13,7 @@ from barnabas.cluster.config.loading import ConfigError
 from barnabas.cluster.container.container_data import IMAGE_ROOT, container_service
 from barnabas.cluster.container.registry_environment import read_registry
 from support.certificates import Authority, TokenIssuer
+from support.seeds import examples
 
 PLAIN = (
     'org.apache.kafka.common.security.plain.PlainLoginModule required username="x" password="hidden" user_a="hidden";'
@@ -170,7 +171,7 @@ def test_refusals(root, variables, sentence):
 PIECES = [*PLAIN.split(), SCRAM, "hidden", "user_hidden", "KafkaServer", *"{};=\"'\\\n\0é", "//", "/*", "*/", " "]
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(st.lists(st.sampled_from(PIECES)).map(" ".join))
 def test_any_jaas_gives_users_or_an_error_without_its_text(root, text):
     try:

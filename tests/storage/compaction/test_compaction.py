@@ -34,6 +34,7 @@ from barnabas.storage.records.compression import COMPRESSIONS
 from barnabas.storage.records.keys import NAME_BYTES, names_of, spans
 from barnabas.storage.verify import verify_log
 from support.compaction import NAME, NOW, SMALL, TOPIC_ID, Keeper, batches, living, pairs, picture, records
+from support.seeds import further
 
 
 def batch(*items: tuple[str, str | None], base: int = 0, **options: int) -> memoryview:
@@ -495,8 +496,9 @@ def prepared(seed: int) -> tuple[Keeper, Random]:
 
 
 @pytest.mark.parametrize("power", [False, True])
-def test_a_crash_at_any_step_leaves_what_was_there_or_what_was_to_be(power: bool) -> None:
-    for seed in range(150):
+@pytest.mark.parametrize("seeds", [range(50), *further(range(50, 150))], ids=str)
+def test_a_crash_at_any_step_leaves_what_was_there_or_what_was_to_be(power: bool, seeds: range) -> None:
+    for seed in seeds:
         keeper, random = prepared(seed)
         before, states, epochs = records(keeper.log), keeper.log.producers, list(keeper.log.epochs.entries)
         now = NOW

@@ -20,6 +20,7 @@ from hypothesis import strategies as st
 from barnabas.storage.disk.interface import Flushable, FlushTask, StorageError
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.disk.real import RealDisk
+from support.seeds import examples
 
 PATHS = ("a", "b", "d", "d/x", "d/y", "d/e/z", "f/x", "f")
 Step = tuple[str, str, str, bytes, int]
@@ -127,7 +128,7 @@ def apply(disk: Flushable, step: Step, flush: FlushTask | None) -> tuple[bool, F
     return True, flush
 
 
-@settings(max_examples=400)
+@settings(max_examples=examples(400))
 @given(st.lists(steps, max_size=40))
 def test_both_disks_show_what_a_dict_shows_after_every_step(program: list[Step]) -> None:
     with tempfile.TemporaryDirectory() as directory, closing(RealDisk(Path(directory), open_files=2)) as real:

@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 from barnabas.storage.disk.interface import DiskFull, FlushTask, StorageError
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.disk.unsynced import inside, moved
+from support.seeds import examples
 
 PATHS = ("a", "d/x", "d/y", "d/e/z")
 DIRECTORIES = ("d", "d/e", "g", "h/i")
@@ -262,7 +263,7 @@ def files(disk: MemoryDisk) -> dict[str, bytes]:
     return dict(disk.snapshot().files)
 
 
-@settings(max_examples=600)
+@settings(max_examples=examples(600))
 @given(st.lists(operations, max_size=40), st.integers(0, 2**32))
 def test_what_a_finished_flush_covered_survives_the_loss_of_power(
     program: list[tuple[str, str, str, int]], seed: int

@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from barnabas.storage.disk.unsynced import Unsynced, inside, moved
+from support.seeds import examples
 
 STEPS = ("file", "lazy", "forget", "move", "flush")
 PATHS = st.builds("/".join, st.lists(st.sampled_from("abc"), min_size=1, max_size=3))
@@ -48,7 +49,7 @@ def can_be_a_file(path: str, stored: set[str]) -> bool:
     return not any(inside(path, known) or inside(known, path) for known in stored - {path})
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(st.lists(st.tuples(st.sampled_from(STEPS), PATHS, PATHS), max_size=25))
 def test_what_is_dirty_is_what_was_written_under_the_name_that_it_has_now(steps: list[tuple[str, str, str]]) -> None:
     unsynced, files, stored = Unsynced(), set[str](), set[str]()

@@ -18,6 +18,7 @@ from barnabas.storage.log.producer_state import ProducerStates, SequenceCheck
 from barnabas.storage.log.recovery import Recovered, RecoverLog
 from barnabas.storage.records.batch import InvalidBatch, Record, decode_batch, encode_batch, iter_headers
 from barnabas.storage.verify import verify_log
+from support.seeds import examples
 
 TOPIC_ID = bytes(range(16))
 NAME = "orders-0"
@@ -475,7 +476,7 @@ ACTIONS = st.lists(
 )
 
 
-@settings(max_examples=400)
+@settings(max_examples=examples(400))
 @given(ACTIONS, st.integers(0, 10**6), st.sampled_from(["fsync", "os"]))
 def test_the_log_is_the_list_that_was_appended(actions: list[tuple[str, int]], seed: int, durability: str) -> None:
     """After each step the log must have the records, epochs and producer states of the list.

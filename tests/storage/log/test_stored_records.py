@@ -19,6 +19,7 @@ from barnabas.storage.log.log import CorruptLog, Log, LogSettings
 from barnabas.storage.log.stored_records import StoredRecords
 from barnabas.storage.records.batch import HEADER_SIZE, Record, encode_batch
 from support.compaction import Keeper, batches
+from support.seeds import examples
 
 LARGE = LogSettings(segment_bytes=1 << 30, tail_cache_bytes=0)
 
@@ -60,7 +61,7 @@ def expected(log: Log, offset: int, max_bytes: int, limit: int, *, min_one: bool
     return given
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(
     sizes=st.lists(st.integers(0, 400), min_size=1, max_size=30),
     offset=st.integers(0, 30),

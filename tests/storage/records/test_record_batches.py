@@ -24,6 +24,7 @@ from barnabas.storage.records.batch import (
     patch,
 )
 from barnabas.storage.records.compression import GZIP, LZ4, NO_COMPRESSION, SNAPPY, ZSTD
+from support.seeds import examples
 
 FIELD = st.none() | st.binary(max_size=200)
 HEADERS = st.lists(st.tuples(st.text(max_size=10), FIELD), max_size=3).map(tuple)
@@ -160,7 +161,7 @@ def test_snappy_without_a_frame_is_read_too() -> None:
     assert decode_batch(with_body(SNAPPY, bytes(cramjam.snappy.compress_raw(records))))[0].value == b"v"
 
 
-@settings(max_examples=500)
+@settings(max_examples=examples(500))
 @given(st.integers(0, 8), st.binary(max_size=200) | FRAMED,
        st.integers(1, 5))  # fmt: skip
 def test_no_records_raise_anything_else(compression: int, body: bytes, count: int) -> None:
@@ -168,7 +169,7 @@ def test_no_records_raise_anything_else(compression: int, body: bytes, count: in
         assert len(decode_batch(with_body(compression, body, count))) == count
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(RECORDS, st.sampled_from([NO_COMPRESSION, GZIP, SNAPPY, LZ4, ZSTD]), st.data())
 def test_damaged_records_with_a_right_crc_raise_nothing_else(
     records: list[Record], compression: int, data: st.DataObject
