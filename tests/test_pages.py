@@ -74,6 +74,7 @@ def test_a_broken_link_would_be_found(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.long
 def test_one_command_finds_and_renews_a_page_that_is_out_of_date(tmp_path: Path) -> None:
     """It also shows that all other generated pages are current."""
     docs = shutil.copytree(ROOT / "docs", tmp_path / "docs")

@@ -88,6 +88,7 @@ def test_a_program_prints_what_the_page_says(
     assert capsys.readouterr().out == recipe.prints
 
 
+@pytest.mark.long
 def test_the_tests_of_the_pages_about_testing_pass(tmp_path: Path) -> None:
     found = [recipe for recipe in TESTS if recipe.title != HARD_TESTS]
     tests = sum(recipe.code.count("def test_") for recipe in found)

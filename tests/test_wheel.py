@@ -41,6 +41,7 @@ def built(copy: Path, **variables: str) -> Path:
     return wheel
 
 
+@pytest.mark.long
 def test_a_copy_without_links_builds_a_complete_wheel_also_if_the_compiler_fails(copy: Path) -> None:
     (copy / "orders.py").write_text("a script of somebody who tries Barnabas")
     assert complaints(built(copy), compiled=can_compile()) == []

@@ -82,6 +82,7 @@ def test_the_shipped_example_has_every_actor():
     assert {actor for node in nodes for actor in node.actors} == {"controller", "broker", "producer", "consumer"}
 
 
+@pytest.mark.long
 def test_commands_show_and_kill_the_clients_of_the_file(capsys):
     with Cluster(config=parse(EXAMPLE)) as cluster:
 

@@ -121,7 +121,7 @@ def test_an_active_controller_with_a_hung_disk_resigns_and_is_still_named():
     assert [trouble.node for trouble in cluster.broker(cluster.active()).lifecycle.troubles] == [int(name[1])]
 
 
-@pytest.mark.parametrize("durability", ["fsync", "os"])
+@pytest.mark.parametrize("durability", ["fsync", pytest.param("os", marks=pytest.mark.long)])
 @pytest.mark.parametrize(("least_ms", "most_ms"), [(2_000, 2_000), (300, 4_000), (10**6, 10**6)])
 def test_no_leader_changes_while_all_disks_are_slow_alike(durability, least_ms, most_ms):
     cluster = Cluster(durability=durability).begin()

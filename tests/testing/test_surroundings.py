@@ -43,6 +43,7 @@ def write_examples(place, conftest):
 # --- Files and variables ---
 
 
+@pytest.mark.long
 def test_run_ignores_the_modules_of_the_working_directory_and_the_variables_for_python(place):
     for name in (*sys.stdlib_module_names, "zmq", "msgspec", "uvloop", "sitecustomize"):
         (place.directory / f"{name}.py").write_text(f"raise SystemExit('{name}.py of the project was imported')")

@@ -92,6 +92,7 @@ def test_a_right_password_is_not_blamed(authority, tmp_path):
 
 @pytest.mark.skipif(not shutil.which("keytool"), reason="needs Java's keytool, whose DSA certificates differ from ours")
 @pytest.mark.filterwarnings("ignore:DSA is deprecated")  # from cryptography, which reads the key that we then refuse
+@pytest.mark.long
 def test_the_right_password_of_a_store_with_a_dsa_key_is_not_blamed(tmp_path):
     store = str(tmp_path / "dsa.p12")
     options = ["-keyalg", "DSA", "-dname", "CN=broker", "-keystore", store, "-storepass", "secret"]

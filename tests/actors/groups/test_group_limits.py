@@ -79,6 +79,7 @@ def test_a_member_may_ask_for_the_longest_session():
 
 
 @at_limit("coordinator_shard.MAX_PARKED")
+@pytest.mark.long
 def test_one_request_more_than_may_wait_is_refused():
     scene, offsets = Scene(), [NewOffset(Partition(ORDERS.id, 0), 1)]
     scene.held = True

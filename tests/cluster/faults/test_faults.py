@@ -184,6 +184,7 @@ def test_a_controller_whose_disk_was_replaced_is_not_started_since_it_may_vote_t
     injector.undo(NodeFault("kill", node))
 
 
+@pytest.mark.long
 def test_a_broker_whose_disk_was_replaced_fetches_everything_again_under_a_new_identity(tmp_path: Path) -> None:
     config = local(4)
     nodes = tuple(replace(node, actors=("broker",)) if node.id == 4 else node for node in config.nodes)

@@ -294,6 +294,7 @@ def test_two_nodes_serve_every_record_when_the_third_has_lost_its_disk_or_a_file
         place.barnabas("down", "--data", "data")
 
 
+@pytest.mark.long
 def test_a_program_is_warned_of_a_node_that_cannot_start(place: Home) -> None:
     gone(place.directory / "data" / "node-3")
     code = """

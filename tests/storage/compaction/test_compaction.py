@@ -202,6 +202,7 @@ def test_the_usual_memory_has_room_for_five_million_keys() -> None:
     assert int(DEFINITIONS[DEDUPE_BUFFER].default) / KEY_BYTES > 5_000_000
 
 
+@pytest.mark.long
 def test_a_key_in_the_map_costs_what_is_said() -> None:
     count = 100_000
     tracemalloc.start()

@@ -73,6 +73,7 @@ def close_consumers(done: Closings, bootstrap: str, seed: int) -> None:
 
 @pytest.mark.timeout(SECONDS + 120)
 @pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.long
 def test_no_broker_ends_while_consumers_close_in_the_middle_of_answers(brokers: int) -> None:
     pytest.importorskip("confluent_kafka")
     with Cluster(brokers=brokers) as cluster:

@@ -161,6 +161,7 @@ def filled_cluster() -> Iterator[tuple[Cluster, KafkaClient, bytes]]:
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.long
 def test_two_hundred_clients_that_do_not_read_stay_within_the_memory_of_a_broker() -> None:
     with filled_cluster() as (cluster, client, topic_id), ExitStack() as stack:
         whole = records(client, client.tell(fetch_request(topic_id)))
