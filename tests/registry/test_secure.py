@@ -168,8 +168,8 @@ def test_no_user_can_fetch_a_credential_not_even_a_super_user(cluster, tmp_path)
     assert eventually(lambda: "only nodes may send FetchCredential" in written(cluster))
 
 
-@at_limit("guard.MAX_CHECKS")
 @pytest.mark.long
+@at_limit("guard.MAX_CHECKS")
 def test_a_client_that_has_logged_in_passes_a_full_queue_of_wrong_passwords(cluster, user, monkeypatch):
     free, costs, fits = threading.Event(), set(), passwords._fits
 

@@ -78,8 +78,8 @@ def test_a_member_may_ask_for_the_longest_session():
     assert Classic(scene, "a").join(session_timeout_ms=longest).error is ErrorCode.NONE
 
 
-@at_limit("coordinator_shard.MAX_PARKED")
 @pytest.mark.long
+@at_limit("coordinator_shard.MAX_PARKED")
 def test_one_request_more_than_may_wait_is_refused():
     scene, offsets = Scene(), [NewOffset(Partition(ORDERS.id, 0), 1)]
     scene.held = True
