@@ -7,7 +7,7 @@ committing after a higher one.
 
 from __future__ import annotations
 
-MAX_EPOCHS = 64
+MAX_EPOCHS = 64  # an application commits near where it reads; a commit further back has no epoch
 
 
 class ReadEpochs:
