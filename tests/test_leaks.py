@@ -27,6 +27,7 @@ def of_module():
 """
 MODULE = """
 import os, socket, subprocess, threading, warnings
+from subprocess import PIPE
 import barnabas
 from support import leaks
 
@@ -39,6 +40,15 @@ def test(request):
 LEAKS = {
     "thread": ("threading.Thread(target=threading.Event().wait, name='idle', daemon=True).start()", "the thread idle"),
     "process": ("kept.append(subprocess.Popen('cat', stdin=subprocess.PIPE))", "the process"),
+    "orphan": (
+        """
+        shell = subprocess.Popen("exec 3<&0; cat -u <&3 &", shell=True, bufsize=0, stdin=PIPE, stdout=PIPE)
+        kept.append(shell)
+        shell.stdin.write(b".")
+        assert (shell.stdout.read(1), shell.wait()) == (b".", 0)
+        """,
+        ": cat -u",
+    ),
     "descriptor": ("os.open(__file__, os.O_RDONLY)", "the descriptor"),
     "reused_number": (
         """
@@ -62,6 +72,12 @@ LEAKS = {
 }
 NO_LEAKS = {
     "descriptor_on_purpose": "with leaks.kept_on_purpose(): kept.append(os.open(__file__, os.O_RDONLY))",
+    "child_of_a_process_on_purpose": """
+        with leaks.kept_on_purpose():
+            kept.append(shell := subprocess.Popen("read go; cat; :", shell=True, bufsize=0, stdin=PIPE, stdout=PIPE))
+        shell.stdin.write(b"go\\n.")
+        assert shell.stdout.read(1) == b"."
+        """,
     "fixtures": "request.getfixturevalue('of_session'), request.getfixturevalue('of_module')",
     "thread_that_ends_when_awaited": """
         awaited = threading.Event()

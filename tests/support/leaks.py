@@ -1,4 +1,4 @@
-"""A pytest plugin: a thread, a child process or a descriptor that outlives its module of tests fails that module.
+"""A pytest plugin: a thread, a process or a descriptor that outlives its module of tests fails that module.
 
 A client that nobody closed has a thread or descriptors, or warns when it is collected, and warnings are errors.
 
@@ -9,6 +9,7 @@ is checked alone, and the error appears at the last test of the visit.
 import gc
 import os
 import threading
+import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
@@ -20,12 +21,16 @@ import zmq
 
 from barnabas.transport.node_loop import loop_factory
 from support.kafka_python_sockets import closing_forgotten_sockets
+from support.marked_processes import marked
 
 PATIENCE = 30
 """Seconds for what is about to end. Only a leak takes that long."""
 
 PAUSE = 0.02
 """Seconds between two looks. No event tells that the thread of a C library has closed a descriptor."""
+
+_VARIABLE, _WORKER = "LEAK_CHECK_WORKER", uuid.uuid4().hex
+os.environ[_VARIABLE] = _WORKER  # marks each program that this worker starts, and its descendants
 
 
 @dataclass(frozen=True)
@@ -91,7 +96,16 @@ def _no_leaks(request: pytest.FixtureRequest) -> Iterator[None]:
 def _resources() -> set[_Resource]:
     # Python never forgets the thread of a C library that has called it once.
     threads = [thread for thread in threading.enumerate() if not isinstance(thread, threading._DummyThread)]
-    return {*threads, *psutil.Process().children(), *_descriptors()}
+    return {*threads, *psutil.Process().children(), *_orphans(), *_descriptors()}
+
+
+def _orphans() -> Iterator[psutil.Process]:
+    """Yield the marked processes without a marked parent. The others belong to a parent that may live on purpose."""
+    found = {process.pid: process for process in marked(_VARIABLE, _WORKER)}
+    for process in found.values():
+        with suppress(psutil.Error):
+            if process.ppid() not in found:
+                yield process
 
 
 def _descriptors() -> Iterator[_Descriptor]:

@@ -23,6 +23,7 @@ import psutil  # type: ignore[import-untyped]
 from barnabas.cluster.config.addresses import Endpoint, is_taken
 from support import loaded_python
 from support.loaded_python import MARK
+from support.marked_processes import marked
 
 
 class Result(NamedTuple):
@@ -66,14 +67,7 @@ class Home:
 
     def left(self) -> "list[psutil.Process]":
         """Return the running processes with the mark."""
-        found = []
-        for process in psutil.process_iter():
-            try:
-                if process.environ().get(MARK) == self.mark and process.status() != psutil.STATUS_ZOMBIE:
-                    found.append(process)
-            except (psutil.NoSuchProcess, psutil.AccessDenied):
-                continue
-        return found
+        return list(marked(MARK, self.mark))
 
 
 @contextmanager
