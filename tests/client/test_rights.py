@@ -10,9 +10,10 @@ from barnabas.client import AclFilter, acls_for
 from barnabas.client.errors import NotAuthorized, Refused
 from barnabas.cluster.access_files import export_access
 from barnabas.cluster.launch.readiness import await_metadata
+from support.limits import many_descriptors
 from support.real_clusters import eventually
 
-pytestmark = pytest.mark.xdist_group("rights")
+pytestmark = [pytest.mark.xdist_group("rights"), many_descriptors]
 NUMBERS = count()
 
 

@@ -17,7 +17,10 @@ from barnabas.cluster.config.loading import parse
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.directory.secret_files import SecretFiles
 from barnabas.transport.zmq_sockets.curve import CurveKeys
+from support.limits import many_descriptors
 from support.real_clusters import eventually
+
+pytestmark = many_descriptors
 
 NUMBERS = itertools.count()
 

@@ -14,7 +14,10 @@ from barnabas.client.errors import UnknownOutcome
 from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.snapshots import Snapshot, save
 from barnabas.storage.disk.unsynced import REPLACING
+from support.limits import many_descriptors
 from support.real_clusters import eventually
+
+pytestmark = many_descriptors
 
 ORDERS = [bytes([number]) * 600_000 for number in range(4)]  # each fills a segment
 

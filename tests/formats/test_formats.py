@@ -234,7 +234,9 @@ def accepted(known: ArgumentParser, line: str) -> bool:
 
 def test_public_names_are_kept(stored: Path) -> None:
     """Modules, classes, methods, their arguments, and the attributes of what they return."""
-    assert missing(read(stored / "names.json")["python"], python_names()) == []
+    released = read(stored / "names.json")["python"]
+    released["barnabas.client"].get("ErrorCode", {}).pop("methods", None)  # only Enum.__init__ of the recording Python
+    assert missing(released, python_names()) == []
 
 
 def test_a_name_that_is_gone_is_found() -> None:

@@ -10,6 +10,11 @@ from contextlib import contextmanager
 import psutil
 import pytest
 
+many_descriptors = pytest.mark.skipif(
+    0 <= resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 512,
+    reason="the nodes and clients of this test share one process, which may not have 512 descriptors",
+)
+
 
 def allow_descriptors(count: int) -> None:
     """Let this process open so many files and sockets, or skip the test."""

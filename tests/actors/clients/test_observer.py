@@ -26,6 +26,7 @@ from barnabas.cluster import Cluster as RealCluster
 from barnabas.cluster.directory.event_file import RecordedEvent, happened
 from barnabas.simulation.network import HostileNetwork, NetworkRates
 from barnabas.simulation.world import Boot, Host, World
+from support.limits import many_descriptors
 from support.seeds import seeds
 from support.worlds.cluster_world import NODES, Cluster
 
@@ -186,6 +187,7 @@ def test_an_observer_converges_to_the_truth_though_a_fifth_of_everything_is_lost
     cluster.until(cluster.truth, 60_000)
 
 
+@many_descriptors
 def test_an_observer_of_a_real_cluster_sees_a_kill_and_the_way_back() -> None:
     with RealCluster(brokers=3, isolation="thread") as cluster:
         cluster.create_topic("orders", partitions=3)

@@ -15,7 +15,10 @@ from barnabas.client import Admin
 from barnabas.client.reassignment_plans import effect_of, plan_of
 from barnabas.cluster import Cluster
 from barnabas.cluster.launch.readiness import await_metadata, catch_up
+from support.limits import many_descriptors
 from support.real_clusters import eventually, home
+
+pytestmark = many_descriptors
 
 Said = tuple[int, str, str]
 Commands = Callable[..., Said]

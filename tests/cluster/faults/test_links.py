@@ -30,6 +30,7 @@ from barnabas.cluster.faults.links.control import LinkControl
 from barnabas.cluster.faults.links.proxy import Proxy, _Side
 from barnabas.cluster.faults.links.pump import MOST_HELD
 from barnabas.cluster.launch.backends import NotPossible
+from support.limits import many_descriptors
 from support.loop_clock import skip_ms, stop_clock
 from support.real_clusters import Home, eventually, home
 
@@ -491,6 +492,7 @@ def causes(cluster: Cluster) -> list[str]:
     return [f"{event.sentence}: {event.cause}" for event in Tails(directories).poll()]
 
 
+@many_descriptors
 def test_through_a_proxy_a_death_is_noticed_without_a_timeout() -> None:
     patient = IMPATIENT.replace("broker_session_ms = 1000", "broker_session_ms = 60000")
     with Cluster(config=parse(patient), isolation="thread") as cluster:
@@ -504,6 +506,7 @@ def test_through_a_proxy_a_death_is_noticed_without_a_timeout() -> None:
         assert fenced in causes(cluster)
 
 
+@many_descriptors
 def test_through_a_proxy_an_isolation_is_noticed_by_its_silence(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

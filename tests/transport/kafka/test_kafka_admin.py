@@ -23,6 +23,7 @@ from barnabas.transport.kafka.messages import (
     list_partition_reassignments,
 )
 from support.kafka_client import KafkaClient, batch
+from support.limits import many_descriptors
 from support.real_clusters import eventually
 
 NONE, OUT_OF_RANGE, UNKNOWN_TOPIC, INVALID_PARTITIONS, INVALID_CONFIG, INVALID_REQUEST = 0, 1, 3, 37, 40, 42
@@ -30,7 +31,7 @@ TOPIC, BROKER, GROUP = 2, 4, 32
 DYNAMIC_TOPIC, DYNAMIC_BROKER, STATIC, DEFAULT = 1, 2, 4, 5
 
 
-@pytest.fixture(scope="module", params=["three-brokers", "separate-controllers"])
+@pytest.fixture(scope="module", params=["three-brokers", pytest.param("separate-controllers", marks=many_descriptors)])
 def cluster(request) -> Iterator[Cluster]:
     """Requests go to broker 1. With separate controllers it must forward every change."""
     config = local(3) if request.param == "three-brokers" else load(CONFIGS / f"{request.param}.toml")

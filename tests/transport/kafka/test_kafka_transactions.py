@@ -14,6 +14,9 @@ from barnabas.transport.kafka.messages.init_producer_id import InitProducerIdReq
 from barnabas.transport.kafka.messages.list_groups import ListGroupsRequest
 from barnabas.transport.kafka.messages.list_transactions import ListTransactionsRequest
 from support.kafka_client import KafkaClient, batch, produce_request
+from support.limits import many_descriptors
+
+pytestmark = many_descriptors
 
 confluent = pytest.importorskip("confluent_kafka")
 aiokafka = pytest.importorskip("aiokafka")
