@@ -13,7 +13,7 @@ from ..kernel import Address, Context, Message, Timer, node_of
 from ..messages.coordinators import CoordinatorsFound
 from ..messages.envelope import Partition, PeerBack, PeerGone, Reborn
 from ..messages.groups import GroupReply, Plan, PlanTask
-from .commands import Close, CommitPositions, LookUpCommitted, Polled, ReadMembership, Release, Start, Subscribe
+from .commands import Close, CommitPositions, LookUpCommitted, Polled, ReadMembership, Release, Start, Subscribe, Why
 from .consumer import ConsumerActor, _Reader
 from .consumer_callbacks import ConsumerCallbacks, ConsumerSettings
 from .consumer_coordinator import ConsumerCoordinator, ConsumerCoordinatorCallbacks, GroupConsumerSettings
@@ -96,6 +96,13 @@ class GroupConsumerActor(ConsumerActor):
     def _on_missing_partition(self, reader: _Reader, partitions: int, ctx: Context) -> None:
         """The coordinator already knows the added partition, and this client does not yet: fetch newer metadata."""
         self.leadership.refresh(ctx)
+
+    def _on_unknown_topic(self, topic: str) -> None:
+        """The group assigns only topics that exist: then the metadata of this client is merely late."""
+        assigned = any(name == topic for name, _ in self._readers)
+        late = self.leadership.answered_about(topic) and self.leadership.no_topic(topic).why is Why.UNKNOWN_TOPIC
+        if not (assigned and late):
+            super()._on_unknown_topic(topic)
 
     def _await_new_topic(self, reader: _Reader) -> None:
         """The group decides which member reads the partitions of a new topic."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any, cast
+from unittest.mock import Mock
 
 import pytest
 
@@ -236,6 +237,20 @@ def test_a_partition_that_a_group_assigns_before_its_consumer_knows_of_it_is_rea
     world.append("t", [b"n"], 1)
     world.run(500)
     assert shelf.values[1] == [b"n"]
+
+
+def test_a_member_does_not_call_a_topic_unknown_that_its_group_has_assigned() -> None:
+    world, shelf = ClientWorld(), Mock()
+    group = GroupConsumerSettings(MemberSettings("g"), Start(EARLIEST))
+    consumer = GroupConsumerActor(["b1"], shelf, ConsumerSettings(topic_timeout_ms=300), group)
+    world.start(consumer)
+    consumer.assign([Assignment("t", 0, Start(EARLIEST), -1)], world.ctx)
+    world.run(1_000)
+    world.create("t", 1)
+    world.append("t", [b"n"])
+    world.run(3_000)
+    assert shelf.fetched.called
+    assert not shelf.failed.called
 
 
 def test_offsets_are_looked_up_until_the_leader_knows_them() -> None:
