@@ -10,6 +10,7 @@ import pytest
 
 from barnabas import Cluster
 from support.commands import Shell
+from support.limits import many_descriptors
 
 NAMES = count()
 
@@ -143,6 +144,7 @@ def test_what_cannot_be_is_one_sentence(run: Shell, words: tuple[str, ...], code
     assert sentence in run.said
 
 
+@many_descriptors
 def test_a_partition_without_a_leader_has_an_unknown_lag(run: Shell) -> None:
     with Cluster(brokers=3, isolation="thread") as own, own.admin() as admin:
         admin.create_topic("t", 3, 1, {"min.insync.replicas": "1"})

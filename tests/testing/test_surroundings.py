@@ -7,8 +7,8 @@ import sys
 import time
 from pathlib import Path
 
+import freezegun
 import pytest
-from freezegun import freeze_time
 
 from barnabas import Admin, Cluster
 from barnabas.cluster import cluster as cluster_module
@@ -93,6 +93,11 @@ def test_a_cluster_without_a_reference_keeps_its_data():
 
 
 # --- Replaced clocks ---
+
+
+def freeze_time(date):
+    """freezegun reads each attribute of each loaded module. One of testcontainers then connects to Docker."""
+    return freezegun.freeze_time(date, ignore=["testcontainers"])
 
 
 @pytest.mark.parametrize(("date", "loop"), [("2024-01-01", None), ("2099-01-01", node_loop.PlainLoop)])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import timeit
+from contextlib import closing
 
 import pytest
 
@@ -61,14 +62,12 @@ def test_nobody_at_the_address_is_said_in_time() -> None:
 def test_a_client_subscribes_to_the_broadcasts_that_it_learns_of() -> None:
     box = Mailbox(answer)
     with start(box, bind=ANY_PORT, broadcast=ANY_PORT) as broker:
-        runtime = ZeroMqRuntime()
-        client = Follower([broker.endpoint])
-        runtime.start(lambda: client)
-        client.leadership.broadcasts = [str(broker.shell.broadcast_endpoint)]
-        runtime.tell(Do(lambda ctx: None))  # a command, so that the loop runs once and notices the change
-        broker.do(lambda ctx: ctx.set_timer(Shout("L", beat(9)), 0))
-        assert client.hear_only(BrokerHeartbeat)[0] == broker.broker
-        runtime.close()
+        client, broadcasts = Follower([broker.endpoint]), [str(broker.shell.broadcast_endpoint)]
+        with closing(ZeroMqRuntime()) as runtime:
+            runtime.start(lambda: client)
+            runtime.tell(Do(lambda ctx: setattr(client.leadership, "broadcasts", broadcasts)))
+            broker.do(lambda ctx: ctx.set_timer(Shout("L", beat(9)), 0))
+            assert client.hear_only(BrokerHeartbeat)[0] == broker.broker
 
 
 class Follower(Mailbox):

@@ -35,6 +35,7 @@ from barnabas.cluster.launch.scaling import added, removed, stopped
 from barnabas.cluster.launch.standalone_node import format_node, formatted_node
 from barnabas.cluster.launch.supervisor import stop
 from barnabas.cluster.node import registry_libraries
+from support.limits import many_descriptors
 from support.real_clusters import eventually, own_ports
 from support.registry import Rest, record
 
@@ -180,6 +181,7 @@ def test_faults_of_links_know_that_the_registry_has_none(tmp_path, monkeypatch):
 # --- Cluster ---
 
 
+@many_descriptors
 def test_schemas_live_through_kills_forks_and_restores():
     """tests/registry/test_ids.py has kills and a restore with processes."""
     before = set(threading.enumerate())
