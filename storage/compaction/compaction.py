@@ -73,6 +73,8 @@ class LogCompaction:
         self.corruption = ""  # why the log is corrupt and must not be used any more
         self.records_before = self.records_after = self.bytes_before = self.bytes_after = 0
         self._segments = [segment for segment in log.segments[:-1] if segment.end <= plan.limit]
+        # A truncation that changes one of these segments, or lets the last one grow again, deletes the one after them.
+        self._following = log.segments[len(self._segments) : len(self._segments) + 1]
         self._producers = Replayed()  # at the end of the segments to clean
         self._aborted = AbortedBatches(log.aborts.overlapping(0, plan.limit))
         self._markers_below = 0 if plan.leading and plan.purge_below <= log.purged else plan.purge_below
@@ -272,11 +274,9 @@ class LogCompaction:
     # --- The end ---
 
     def _intact(self) -> bool:
-        """Whether the log still has every segment that remains to be cleaned."""
-        first, last = (
-            (self._groups[0][0], self._groups[-1][-1]) if self._groups else (self._segments[0], self._segments[-1])
-        )
-        return self.log.has(first) and self.log.has(last)  # a log loses segments only at its two ends
+        """Whether the log still has every segment that remains to be cleaned, as it was at the start."""
+        first = self._groups[0][0] if self._groups else self._segments[0]
+        return all(map(self.log.has, (first, *self._following)))  # a log loses segments only at its two ends
 
     def _fail(self, why: str) -> None:
         if self.over:

@@ -405,9 +405,9 @@ class Log(SegmentChain):
             # As in Kafka, the age is measured between records. By the clock, each old batch would get its own segment.
             newest = last.max_timestamp if last.max_timestamp >= 0 else now_ms
             age = newest - active.first_timestamp if active.first_timestamp >= 0 else 0
+            due = active.size + size > self.settings.segment_bytes or age > self.settings.segment_ms
             if active.size and (
-                active.size + size > self.settings.segment_bytes
-                or age > self.settings.segment_ms
+                (due and self._swapper.may_seal(active))
                 or last.base_offset + last.last_offset_delta - active.base > MAX_RELATIVE
             ):
                 self._seal(active)
@@ -425,7 +425,7 @@ class Log(SegmentChain):
 
     def roll(self) -> None:
         """Seal the active segment, so that retention can delete all of its records later."""
-        if self.segments and self.segments[-1].size:
+        if self.segments and self.segments[-1].size and self._swapper.may_seal(self.segments[-1]):
             self._seal(self.segments[-1])
             active = self.add(self.end)
             active.created = self.disk.append(active.path, b"")

@@ -46,14 +46,17 @@ class SegmentSwapper:
     def __init__(self, chain: SegmentChain) -> None:
         self._chain = chain
         self._swap: _Swap | None = None
-        # Swap files that keep their name until the deletion of the old segments is durable.
+        # Segments that a crash would leave as swap files. Each waits for the old segments' deletion, then its rename.
         self._unnamed: list[tuple[Segment, Generation]] = []
-        self._last_rename_generation = Generation(0)  # the generation of the last rename to a normal name
 
     @property
     def swapping(self) -> bool:
         """Whether a replacement is in progress. `synced` continues it."""
-        return self._swap is not None or bool(self._unnamed) or self._last_rename_generation > self._chain.disk.synced
+        return self._swap is not None or bool(self._unnamed)
+
+    def may_seal(self, active: Segment) -> bool:
+        """False for a swap file that a truncation has made active: a start would delete a new segment in its range."""
+        return all(segment is not active for segment, _ in self._unnamed)
 
     def replace_group(
         self, group: Sequence[Segment], cleaned: Segment, purged: int, markers: Set[int] = frozenset()
@@ -90,11 +93,11 @@ class SegmentSwapper:
                 self._swap = None
                 self._install(swap)
         waiting = self._unnamed
-        self._unnamed = [(segment, emptied) for segment, emptied in waiting if emptied > generation]
-        for segment, emptied in waiting:
-            if emptied <= generation and segment in chain.segments:
-                name = log_path(chain.directory, segment.base)
-                self._last_rename_generation = chain.disk.rename(segment.path, name)
+        self._unnamed = [(segment, due) for segment, due in waiting if due > generation]
+        for segment, due in waiting:
+            name = log_path(chain.directory, segment.base)
+            if due <= generation and segment.path != name and segment in chain.segments:
+                self._unnamed.append((segment, chain.disk.rename(segment.path, name)))
                 segment.path = name
 
     def _decide(self, swap: _Swap) -> None:
@@ -137,8 +140,8 @@ class SegmentSwapper:
         self._unnamed.append((segment, self._chain.disk.written))
 
     def abandon_beyond(self, offset: int) -> None:
-        """Cancel a replacement that a truncation to `offset` would cut."""
-        if self._swap is not None and self._swap.segment.end > offset:
+        """Cancel a replacement if a truncation to `offset` cuts its group, or makes its last segment the active one."""
+        if self._swap is not None and self._swap.segment.end >= offset:
             self.abandon()
 
     def abandon(self) -> None:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import tracemalloc
+from itertools import count
 from random import Random
 
 import pytest
@@ -473,6 +474,42 @@ def test_segments_that_expire_or_a_reset_meanwhile_make_a_cleaning_worthless() -
             keeper.restart(power=True)
             assert (keeper.log.start, keeper.log.end, records(keeper.log)) == (start, end, found)
             assert verify_log(keeper.disk, NAME) == []
+
+
+@pytest.mark.parametrize("power", [False, True])
+@pytest.mark.parametrize("below_the_end", [0, 3])
+def test_a_truncation_at_any_step_keeps_what_is_written_afterwards(below_the_end: int, power: bool) -> None:
+    """A truncation to the end of a group takes no record from it, but makes its last segment the active one."""
+    for moment in count():
+        for flushes in range(4):
+            keeper = Keeper(seed=moment)
+            for number in range(8):
+                keeper.write((f"k{min(number, 4)}", "v"))
+                if number in (2, 5):
+                    keeper.log.roll()
+            while keeper.disk.dirty():
+                keeper.flush()
+            cleaning = keeper.begin()
+            for _ in range(moment):
+                keeper.step(cleaning)
+            if cleaning.over:
+                assert cleaning.stage is CompactionStage.DONE
+                return
+            keeper.log.truncate_to(6 - below_the_end)
+            for number in range(4):  # both ways to begin a segment
+                keeper.write((f"new{number}", "v" * SMALL.segment_bytes))
+                if number % 2:
+                    keeper.log.roll()
+            expected = living(records(keeper.log))
+            for _ in range(flushes):
+                keeper.flush()
+                if not cleaning.over:
+                    keeper.step(cleaning)
+            assert living(records(keeper.log)) == expected, (moment, flushes)
+            keeper.restart(power=power)
+            if flushes or not power:
+                assert living(records(keeper.log)) == expected, (moment, flushes)
+            assert verify_log(keeper.disk, NAME) == [], (moment, flushes)
 
 
 # --- Crashes ---
