@@ -23,7 +23,7 @@ from ..kernel import Context, Message, Timer, node_of
 from ..messages.coordinators import CoordinatorsFound
 from ..messages.envelope import Partition
 from ..messages.groups import GroupHeartbeatDone, GroupReply, Plan, PlanTask
-from ..messages.offsets import FetchOffsets, NewOffset, OffsetsCommitted, OffsetsFetched
+from ..messages.offsets import FetchOffsets, OffsetsCommitted, OffsetsFetched
 from .commands import (
     AskCoordinator,
     Assignment,
@@ -40,7 +40,7 @@ from .coordinator_discovery import CoordinatorDiscovery
 from .coordinator_requests import CoordinatorRequests
 from .group_member import GroupMember, MemberSettings
 from .leadership_cache import LeadershipCache
-from .offset_commits import CommitDue, OffsetCommitQueue
+from .offset_commits import CommitDue, OffsetCommitQueue, Positions
 from .read_epochs import ReadEpochs
 
 RELEASE_MS = 10_000
@@ -194,35 +194,32 @@ class ConsumerCoordinator:
             self._reported_partitions.pop(place) for place in command.places if place in self._reported_partitions
         ]
         named = {partition: self._name(partition) for partition in partitions}
-        offsets = {
-            partition: self._new_offset(partition, command.offsets[at], "")
-            for partition, at in named.items()
-            if at in command.offsets
-        }
+        offsets = {partition: (command.offsets[at], "") for partition, at in named.items() if at in command.offsets}
+        epochs = self._leader_epochs(offsets)
         for partition in partitions:
             self._epochs.pop(partition, None)
         if offsets:
-            self._commits.add(None, offsets, RELEASE_MS, ctx, partitions)
+            self._commits.add(None, offsets, RELEASE_MS, ctx, partitions, epochs)
         else:
             self._commits.release(partitions, ctx)
 
     def commit(self, command: CommitPositions, ctx: Context) -> None:
         """Commit the positions up to which the application has read."""
-        offsets: dict[Partition, NewOffset] = {}
+        offsets: Positions = {}
         for place, position in command.offsets.items():
             partition = self._reported_partitions.get(place)
             if partition is None:
                 sentence = f"{place[0]}-{place[1]} is not assigned to this consumer: it cannot commit an offset there"
                 self._on_commit_result(command.token, Failure(Why.REFUSED, sentence, ErrorCode.STALE_MEMBER_EPOCH))
                 return
-            offsets[partition] = self._new_offset(partition, *position)
+            offsets[partition] = position
         if offsets:
-            self._commits.add(command.token, offsets, command.timeout_ms, ctx)
+            self._commits.add(command.token, offsets, command.timeout_ms, ctx, (), self._leader_epochs(offsets))
         else:
             self._on_commit_result(command.token, None)
 
-    def _new_offset(self, partition: Partition, offset: int, metadata: str) -> NewOffset:
-        return NewOffset(partition, offset, self._epochs[partition].at(offset), metadata)
+    def _leader_epochs(self, offsets: Positions) -> dict[Partition, int]:
+        return {partition: self._epochs[partition].at(offset) for partition, (offset, _) in offsets.items()}
 
     def membership(self) -> Membership:
         member = self.member

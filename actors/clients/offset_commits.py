@@ -12,7 +12,7 @@ commit, even if the commit fails.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from ..errors import ErrorCode
 from ..kernel import Context, Millis, Timer
@@ -26,7 +26,8 @@ from .leadership_cache import backoff_ms
 ANSWER_MS = 1_500
 """How long to wait for an answer before sending a commit again."""
 
-Positions = dict[Partition, NewOffset]
+Positions = dict[Partition, tuple[int, str]]
+"""Per partition: the offset of the next record to read, and the application's metadata for this commit."""
 
 
 class CommitDue(Timer, frozen=True):
@@ -36,7 +37,9 @@ class CommitDue(Timer, frozen=True):
 class _Commit:
     """A commit without a result yet."""
 
-    def __init__(self, token: object, offsets: Positions, deadline: Millis, then: Sequence[Partition]) -> None:
+    def __init__(
+        self, token: object, offsets: dict[Partition, NewOffset], deadline: Millis, then: Sequence[Partition]
+    ) -> None:
         self.token = token  # None: the application does not ask for the result
         self.offsets = offsets
         self.deadline = deadline
@@ -73,10 +76,20 @@ class OffsetCommitQueue:
         self._last_id = ctx.random.getrandbits(40)
 
     def add(
-        self, token: object, offsets: Positions, timeout_ms: int, ctx: Context, then: Sequence[Partition] = ()
+        self,
+        token: object,
+        offsets: Positions,
+        timeout_ms: int,
+        ctx: Context,
+        then: Sequence[Partition] = (),
+        leader_epochs: Mapping[Partition, int] = {},
     ) -> None:
         """Add a commit, and send it if no other is outstanding."""
-        self._waiting.append(_Commit(token, offsets, Millis(ctx.now + timeout_ms), then))
+        new = {
+            partition: NewOffset(partition, offset, leader_epochs.get(partition, -1), metadata)
+            for partition, (offset, metadata) in offsets.items()
+        }
+        self._waiting.append(_Commit(token, new, Millis(ctx.now + timeout_ms), then))
         self.poll(ctx)
 
     def release(self, partitions: Sequence[Partition], ctx: Context) -> None:

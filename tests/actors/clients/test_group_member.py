@@ -177,7 +177,7 @@ def test_a_partition_is_given_up_after_the_commits_that_wait_for_it() -> None:
     scene.answer(epoch=1, assigned=[P0], to=scene.joined(P0, P1, P2))
     commits = OffsetCommitQueue(scene.member, scene.member.link, lambda place: ("t", place.index), print)
     for offset in (5, 6):
-        commits.add(None, {P1: NewOffset(P1, offset)}, 9_000, scene.ctx)
+        commits.add(None, {P1: (offset, "")}, 9_000, scene.ctx)
     for partition in (P1, P2):
         commits.release([partition], scene.ctx)
     for _ in range(2):
@@ -185,6 +185,15 @@ def test_a_partition_is_given_up_after_the_commits_that_wait_for_it() -> None:
         [commit] = scene.ctx.drain(CommitOffsets)
         commits.on_answer(OffsetsCommitted(commit.id, ErrorCode.NONE, ""), scene.ctx)
     assert owned(scene.beat()) == [P0]
+
+
+def test_a_commit_has_the_leader_epochs_that_are_known() -> None:
+    scene = Scene()
+    scene.joined(P0, P1)
+    commits = OffsetCommitQueue(scene.member, scene.member.link, lambda place: ("t", place.index), print)
+    commits.add(None, {P0: (5, "note"), P1: (6, "")}, 9_000, scene.ctx, leader_epochs={P1: 3})
+    [commit] = scene.ctx.drain(CommitOffsets)
+    assert commit.offsets == [NewOffset(P0, 5, -1, "note"), NewOffset(P1, 6, 3)]
 
 
 def test_a_partition_that_comes_back_while_it_is_given_up_is_assigned_anew_afterwards() -> None:
