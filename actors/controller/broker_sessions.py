@@ -26,7 +26,7 @@ class LastHeartbeat(msgspec.Struct, frozen=True):
     metadata_offset: int = 0
     sequence: int = -1
     ended: bool = False  # the broker was fenced since then
-    extended_ms: int = 0  # a new controller has moved `at` forward by so much: nothing was heard in that time
+    heard_at: Millis = Millis(0)  # the same as `at`, unless a new controller has moved `at` to extend the session
 
 
 class BrokerSessions:
@@ -56,9 +56,11 @@ class BrokerSessions:
         if known is not None and known.incarnation == beat.incarnation and beat.sequence <= known.sequence:
             return False
         same = known is not None and known.incarnation == beat.incarnation
-        contact = LastHeartbeat(beat.incarnation, beat.broker_epoch, now, beat.metadata_offset, beat.sequence)
+        contact = LastHeartbeat(
+            beat.incarnation, beat.broker_epoch, now, beat.metadata_offset, beat.sequence, heard_at=now
+        )
         if deaf and same and known is not None:
-            contact = replace(contact, at=known.at, ended=known.ended)
+            contact = replace(contact, at=known.at, ended=known.ended, heard_at=known.heard_at)
         self._contacts[beat.broker] = contact
         return True
 
@@ -66,7 +68,7 @@ class BrokerSessions:
         """Record a registration, which starts a session too."""
         known = self._contacts.get(broker)
         if known is None or known.broker_epoch < epoch:
-            self._contacts[broker] = LastHeartbeat(incarnation, epoch, now)
+            self._contacts[broker] = LastHeartbeat(incarnation, epoch, now, heard_at=now)
 
     def ended(self, broker: int) -> None:
         """The broker was fenced: its earlier heartbeats do not count any more."""
@@ -87,11 +89,9 @@ class BrokerSessions:
         for broker, state in image.brokers.items():
             contact = self.last_heartbeat(broker, state.incarnation)
             if contact is None:
-                self._contacts[broker] = LastHeartbeat(state.incarnation, state.epoch, now, extended_ms=now)
+                self._contacts[broker] = LastHeartbeat(state.incarnation, state.epoch, now)
             elif contact.at < earliest:
-                self._contacts[broker] = replace(
-                    contact, at=earliest, extended_ms=contact.extended_ms + earliest - contact.at
-                )
+                self._contacts[broker] = replace(contact, at=earliest)
 
     def expired(self, image: MetadataImage, now: Millis) -> list[int]:
         """Return the unfenced brokers whose sessions have ended, ordered by the end of the session, then by id."""

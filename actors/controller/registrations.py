@@ -291,7 +291,7 @@ class Registrations:
         if gone.incarnation not in (0, state.incarnation) or now < self._unreachable_until.get(broker, 0):
             return False
         contact = self._sessions.last_heartbeat(broker, state.incarnation)
-        return contact is None or not 0 <= gone.disconnected_at < contact.at - contact.extended_ms
+        return contact is None or not 0 <= gone.disconnected_at < contact.heard_at
 
     def _fence_gone(self, gone: PeerGone, broker: int, now: Millis) -> ControllerResult:
         state = self._image.brokers.get(broker)

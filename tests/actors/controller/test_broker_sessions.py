@@ -56,6 +56,14 @@ def test_a_new_controller_goes_on_with_what_it_heard_but_leaves_two_heartbeats_a
     assert sessions.expired(image, Millis(53_000)) == [1, 2]
 
 
+def test_an_extended_session_keeps_the_time_of_its_last_heartbeat() -> None:
+    sessions, image = BrokerSessions(3000, 250), image_of(1, 2)
+    sessions.on_heartbeat(beat(1, 1), Millis(100))
+    sessions.inherit(image, Millis(50_000))
+    sessions.on_heartbeat(beat(1, 2), Millis(50_100), deaf=True)
+    assert [sessions.last_heartbeat(broker, Incarnation(1)).heard_at for broker in (1, 2)] == [100, 0]
+
+
 def test_a_session_that_has_ended_begins_again_with_a_heartbeat() -> None:
     sessions = BrokerSessions(3000, 250)
     sessions.on_heartbeat(beat(1, 1), Millis(0))
