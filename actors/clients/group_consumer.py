@@ -98,7 +98,9 @@ class GroupConsumerActor(ConsumerActor):
         self.leadership.refresh(ctx)
 
     def _on_unknown_topic(self, topic: str) -> None:
-        """The group assigns only topics that exist: then the metadata of this client is merely late."""
+        """The group assigns only topics that exist: then the metadata of this client is merely late. A denial or
+        the silence of all brokers is still reported.
+        """
         assigned = any(name == topic for name, _ in self._readers)
         late = self.leadership.answered_about(topic) and self.leadership.no_topic(topic).why is Why.UNKNOWN_TOPIC
         if not (assigned and late):

@@ -253,6 +253,16 @@ def test_a_member_does_not_call_a_topic_unknown_that_its_group_has_assigned() ->
     assert not shelf.failed.called
 
 
+def test_a_member_reports_that_no_broker_answers_about_an_assigned_topic() -> None:
+    world, shelf = ClientWorld(loss=1.0), Mock()
+    group = GroupConsumerSettings(MemberSettings("g"), Start(EARLIEST))
+    consumer = GroupConsumerActor(["b1"], shelf, ConsumerSettings(topic_timeout_ms=300), group)
+    world.start(consumer)
+    consumer.assign([Assignment("t", 0, Start(EARLIEST), -1)], world.ctx)
+    world.run(1_000)
+    assert shelf.failed.call_args.args[-1].why is Why.NO_BROKERS
+
+
 def test_offsets_are_looked_up_until_the_leader_knows_them() -> None:
     world, shelf, _ = reading(Start(0))
     partition = Partition(world.topics["t"].id, 0)
