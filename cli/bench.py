@@ -8,6 +8,8 @@ from importlib.util import find_spec
 
 from ..client.errors import BarnabasError
 from .common.ending_signals import interrupt_on_ending_signals
+from .parsers.bench import OPERATIONS as OPERATIONS
+from .parsers.bench import WRITERS as WRITERS
 
 
 def run_kafka(arguments: argparse.Namespace) -> int:

@@ -16,6 +16,8 @@ from importlib.resources import files
 from typing import TYPE_CHECKING
 
 from .common.ending_signals import interrupt_on_ending_signals
+from .parsers.demo import FLIGHTS as FLIGHTS
+from .parsers.demo import RATE as RATE
 
 if TYPE_CHECKING:  # these imports are slow, so they follow the first line of output
     from ..bench.delivery_audit import AuditedFlow, DeliveryVerdict
