@@ -186,7 +186,7 @@ class Broker(Actor):
         )
         purgatory = ProducePurgatory()
         self.controlled_shutdown = ControlledShutdown(
-            self.lifecycle, self.replica_manager, purgatory, self.roles.failed, config.stop_ms
+            self.lifecycle, self.replica_manager, self.roles.failed, config.stop_ms, purgatory
         )
         served = ServedPartitions(
             self.replicas, self.offline_replicas, self.metadata, self.lifecycle, self.controlled_shutdown

@@ -42,16 +42,16 @@ class ControlledShutdown:
         self,
         lifecycle: BrokerLifecycle,
         logs: Replicas,
-        acks: ProducePurgatory,
         failed: PartitionFailed,
         patience_ms: int,
+        acks: ProducePurgatory | None = None,
     ) -> None:
         self.previous_broker_epoch = (
             -1
         )  # the broker epoch in the clean-shutdown file at the start; -1: there was no file
         self._lifecycle = lifecycle
         self._replicas = logs
-        self._acks = acks
+        self._acks = ProducePurgatory() if acks is None else acks
         self._on_failure = failed
         self._patience_ms = patience_ms
         self._give_up_at = 0

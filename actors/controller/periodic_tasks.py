@@ -41,9 +41,9 @@ class PeriodicTaskTimer(PeriodicTimer, frozen=True):
 class PeriodicTasks:
     """The periodic work of one controller in one epoch."""
 
-    def __init__(self, image: MetadataImage, troubles: Troubles) -> None:
+    def __init__(self, image: MetadataImage, troubles: Troubles | None = None) -> None:
         self._image = image
-        self._troubles = troubles
+        self._troubles = troubles  # None: no node counts as in trouble
         self._every_s = 0  # the interval from which `_balance_at` was computed
         self._balance_at = Millis(0)
         self._running: set[tuple[int, int]] = set()  # id and epoch of the brokers that may lead
@@ -54,8 +54,10 @@ class PeriodicTasks:
         draining = is_draining(self._image)
         ctx.set_timer(PeriodicTaskTimer(), DRAIN_MS if draining else LOOK_MS)
         writes = [WriteRequest(lambda _: drain_on(self._image), key=("drain",))] if draining else []
-        writes += self._troubles.review(ctx)
-        avoided = self._troubles.avoided(ctx.now)
+        avoided: set[int] = set()
+        if self._troubles is not None:
+            writes += self._troubles.review(ctx)
+            avoided = self._troubles.avoided(ctx.now)
         if self._balance_due(avoided, ctx):
             writes.append(WriteRequest(lambda _: balance_leaders(self._image, avoided), key=("balance",)))
         if any(state.leader == -1 for state in self._image.partitions.values()):
@@ -79,7 +81,8 @@ class PeriodicTasks:
         """Whether leaderships can go back to a broker that has started, was unfenced, or was in trouble."""
         image = self._image
         running = {(broker, state.epoch) for broker, state in image.brokers.items() if image.may_lead(broker)}
-        running = {key for key in running if key[0] not in self._troubles.present}
+        if self._troubles is not None:
+            running = {key for key in running if key[0] not in self._troubles.present}
         self._returned = {key: since for key, since in self._returned.items() if key in running}
         self._returned |= dict.fromkeys(sorted(running - self._running), now)
         self._running = running

@@ -18,11 +18,11 @@ class ControllerConfig(msgspec.Struct, frozen=True):
     default_partitions: int = 1
     default_replication: int = 1
     default_configs: dict[str, str] = {}
-    grown_min_insync: int | None = None  # the default when there are enough brokers; None: the defaults do not grow
     internal_configs: dict[str, str] = {}  # configs of internal topics, which replace those in `internal_topics`
     static_configs: dict[str, str] = {}  # the broker configs in the cluster file
     first_level: int = 1  # the cluster level of a new cluster
     wanted_level: int = 1  # the controller raises the cluster level to this one as soon as all nodes know it
+    grown_min_insync: int | None = None  # the default when there are enough brokers; None: the defaults do not grow
 
 
 class ControllerDescription(msgspec.Struct, frozen=True):

@@ -88,7 +88,7 @@ def users_in(found: Iterable[Entry], module: str) -> dict[str, str]:
     return users
 
 
-def plain_users(text: str, listener: str) -> dict[str, str]:
+def plain_users(text: str, listener: str = "") -> dict[str, str]:
     """Return the users of PLAIN in a file. The listener's own section hides the general one. Raises ValueError."""
     found, own = entries(text), f"{listener.lower()}.{SERVER}"
     wanted = (own,) if own in _sections(text) else ("", SERVER)

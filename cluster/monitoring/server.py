@@ -50,7 +50,7 @@ class MetricsServer:
         node: Node,
         metrics: NodeMetrics,
         log: Callable[[str], None],
-        refusals: AccessRefusals,
+        refusals: AccessRefusals | None = None,
     ) -> None:
         self.metrics = metrics
         self._node = node
@@ -60,7 +60,7 @@ class MetricsServer:
         self._cluster_at = 0.0  # its end
         self._waiting = 0  # requests for it
         self._starting: asyncio.Task[None] | None = None
-        self._refusals = refusals
+        self._refusals = refusals or AccessRefusals(lambda event: log(event.sentence()), monotonic)
         self._guard: Guard | None = None  # None: the port needs no login
         self._guarding: asyncio.Task[None] | None = None
         self.contexts: ServerContexts | None = None

@@ -71,6 +71,12 @@ MOVED = {
     ("cluster.launch", "cluster.container"): "container_data container_member first_contact kafka_environment "
     "kafka_listeners kafka_quorum kafka_security kafka_variables registry_environment",
 }
+EARLIER_ARGUMENTS = {
+    "actors.broker.controlled_shutdown.ControlledShutdown": "lifecycle logs failed patience_ms",
+    "actors.controller.settings.ControllerConfig": "id cluster_id session_ms heartbeat_ms snapshot_records "
+    "default_partitions default_replication default_configs internal_configs static_configs first_level wanted_level",
+    "cluster.monitoring.server.MetricsServer": "formatted address node metrics log",
+}
 RENAMED = {"Formatted": "FormattedCluster", "Way": "ProxiedLink"}
 
 
@@ -88,6 +94,19 @@ def test_a_moved_module_offers_its_names_at_its_earlier_path():
             earlier, present = (import_module(f"barnabas.{package}.{module}") for package in packages)
             assert earlier.__all__
             assert [name for name in earlier.__all__ if getattr(earlier, name) is not getattr(present, name)] == []
+
+
+def test_a_moved_constant_is_at_its_earlier_path():
+    for module, names in {"bench": "OPERATIONS WRITERS", "demo": "FLIGHTS RATE"}.items():
+        assert set(names.split()) <= vars(import_module(f"barnabas.cli.{module}")).keys()
+
+
+@pytest.mark.parametrize("path", EARLIER_ARGUMENTS)
+def test_new_arguments_come_last_and_may_be_left_out(path):
+    module, _, name = path.rpartition(".")
+    names = EARLIER_ARGUMENTS[path].split()
+    signature = inspect.signature(getattr(import_module(f"barnabas.{module}"), name))
+    assert list(signature.bind(*names).arguments) == names
 
 
 @pytest.mark.parametrize("release", ["0.1.0", "0.2.0", "0.3.0"])

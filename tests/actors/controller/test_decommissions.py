@@ -6,7 +6,6 @@ import pytest
 
 from barnabas.actors.controller.decommissions import MOVES_AT_ONCE, drain_on, is_draining
 from barnabas.actors.controller.periodic_tasks import PeriodicTasks, PeriodicTaskTimer, balance_leaders
-from barnabas.actors.controller.troubles import Troubles
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.messages.admin import (
     AlterConfigs,
@@ -19,11 +18,7 @@ from barnabas.actors.messages.admin import (
 from barnabas.actors.metadata.image import MetadataImage
 from support.administered import CLIENT, Administered
 from support.config_changes import changes
-from support.recording import OneVoter, Recording
-
-
-def periodic_tasks(scene) -> PeriodicTasks:
-    return PeriodicTasks(scene.image, Troubles(1, scene.image, OneVoter(), 3_000))
+from support.recording import Recording
 
 
 class Scene(Administered):
@@ -208,7 +203,7 @@ def test_leaders_are_looked_after_every_so_often_unless_that_is_switched_off(sec
         f"set leader.imbalance.check.interval.seconds {seconds}", f"set auto.leader.rebalance.enable {enabled}"
     )
     scene.done(AlterConfigs(90, CLIENT, "broker", "", configs))
-    chores = periodic_tasks(scene)
+    chores = PeriodicTasks(scene.image)
     assert chores.next_due(ctx) == []
     looked = 0
     for _ in range(20):
@@ -220,7 +215,7 @@ def test_leaders_are_looked_after_every_so_often_unless_that_is_switched_off(sec
 
 def test_a_broker_that_has_returned_leads_again_after_half_a_minute_or_when_it_has_caught_up() -> None:
     scene, ctx = Scene(brokers=3), Recording()
-    tasks = periodic_tasks(scene)
+    tasks = PeriodicTasks(scene.image)
 
     def moved(seconds: int) -> int:
         """Let this time pass, and return the number of partitions that have got another leader."""

@@ -189,4 +189,4 @@ def test_any_jaas_gives_users_or_an_error_without_its_text(root, text):
 def test_any_password_can_be_written_in_jaas(users):
     escapes = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
     options = " ".join(f'user_{name}="{password.translate(escapes)}"' for name, password in users.items())
-    assert jaas.plain_users(f"a.PlainLoginModule required {options};", "A") == users
+    assert jaas.plain_users(f"a.PlainLoginModule required {options};") == users
