@@ -21,6 +21,7 @@ from ..cluster.node.node_actors import BROKER, broker_actors, controller_actors
 from ..storage.disk.memory import MemoryDisk
 from ..storage.log.settings import LogSettings
 from ..transport.kafka.limits import Limits
+from ..transport.kafka.login.settings import LoginSettings
 from ..transport.kafka.metadata_view import MetadataView
 from .swarm import Shape
 from .world import Boot, World
@@ -47,6 +48,7 @@ class Machines:
         self.first_level = 1  # the cluster level of the new cluster
         self.snapshot_records = SNAPSHOT_RECORDS
         self.last_epoch = LAST_EPOCH  # of transactional producers
+        self.login: LoginSettings | None = None  # None: Kafka clients need no login
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
         letter = "b" if shape.combined else "k"
         voters = range(shape.first_id, shape.first_id + shape.controllers)
@@ -87,7 +89,7 @@ class Machines:
         broker = node.actors[BROKER]
         assert isinstance(broker, Broker)
         view = MetadataView(broker, broker.me, CLUSTER, LISTENER)
-        return SimulatedListener(self.world, self.world.hosts[node.endpoint], node, view, limits)
+        return SimulatedListener(self.world, self.world.hosts[node.endpoint], node, view, limits, self.login)
 
     def start(self) -> None:
         """Start all servers of the cluster."""

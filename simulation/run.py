@@ -138,7 +138,9 @@ class Simulation:
             self.world.lets_die = (Exception, Killed)
         self.world.observers.append(self.oracle)
         self.machines = Machines(self.world, swarm.shape)
-        self.kafka = Selection(self.world, self.machines.brokers, swarm.workloads.get("kafka"))
+        self.kafka = Selection(
+            self.world, self.machines.brokers, swarm.workloads.get("kafka"), swarm.workloads.get("security")
+        )
         self.workload = LogWorkload(self, {})
         others = [WORKLOADS[name](self, settings) for name, settings in swarm.workloads.items()]
         self.workloads = {workload.name: workload for workload in [self.workload, *others]}

@@ -39,12 +39,13 @@ class PasswordChecks:
 
     def check(self, credential: ScramCredential, password: bytes) -> asyncio.Future[bool]:
         """Return whether the password fits. Call this on an event loop, and cancel the result if the client leaves."""
-        return asyncio.wrap_future(self._thread.submit(_fits, credential, password))
+        return asyncio.wrap_future(self._thread.submit(password_fits, credential, password))
 
     def close(self) -> None:
         self._thread.shutdown(wait=False, cancel_futures=True)
 
 
-def _fits(credential: ScramCredential, password: bytes) -> bool:
+def password_fits(credential: ScramCredential, password: bytes) -> bool:
+    """Do the work of a check."""
     derived = credential_of_password(credential.scram, password, credential.salt, credential.iterations)
     return hmac.compare_digest(derived.stored_key, credential.stored_key)

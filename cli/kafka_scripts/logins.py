@@ -2,20 +2,14 @@
 needs it.
 """
 
-import hashlib
-import hmac
 import os
-import re
 import ssl
-from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from ipaddress import ip_address
 from pathlib import Path
 from typing import NamedTuple, get_args
 
-from ...actors.messages.security import Scram
 from ...actors.metadata.authorizer import SUPER_USERS
-from ...actors.metadata.scram_keys import ITERATIONS, credential_of_salted
 from ...bench.kafka_connection import KafkaConnection
 from ...cluster.config import jaas
 from ...cluster.config.listeners import PASSWORD_MECHANISMS, preferred_mechanism
@@ -28,6 +22,8 @@ from ...cluster.directory.secret_files import SecretFiles
 from ...cluster.node.login_settings import text_of, tls_settings
 from ...transport.changing_files import UnusableFile
 from ...transport.endpoints import host_and_port
+from ...transport.kafka.login.account import Account
+from ...transport.kafka.login.tokens import LoginFailed
 from ...transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest
 from ...transport.kafka.messages.sasl_handshake import SaslHandshakeRequest
 from ...transport.tls_context import TlsSettings, certificates_in, client_context
@@ -64,10 +60,13 @@ def log_in(connection: KafkaConnection, place: str, properties: Mapping[str, str
         return
     if connection.ask(SaslHandshakeRequest(login.mechanism)).error_code:
         raise LoginRefused(f"The listener at {place} has no mechanism {login.mechanism}.")
-    if login.mechanism == "PLAIN":
-        _exchange(connection, f"\0{login.user}\0{login.password}".encode())
-    else:
-        _scram(connection, login)
+    tokens = Account(login.mechanism, login.user, login.password).tokens(os.urandom(16).hex())
+    token = next(tokens)
+    try:
+        while token is not None:
+            token = tokens.send(_exchange(connection, token))
+    except LoginFailed as failure:
+        raise LoginRefused(failure.cause) from None
 
 
 def _given(properties: Mapping[str, str]) -> Login:
@@ -141,22 +140,3 @@ def _exchange(connection: KafkaConnection, token: bytes) -> bytes:
     if response.error_code:
         raise LoginRefused(response.error_message or "Authentication failed.")
     return bytes(response.auth_bytes)
-
-
-def _scram(connection: KafkaConnection, login: Login) -> None:
-    """The client's side of RFC 5802, section 3."""
-    [scram] = (each for each in Scram if each.mechanism == login.mechanism)
-    nonce = os.urandom(16).hex()
-    first = f"n={login.user.replace('=', '=3D').replace(',', '=2C')},r={nonce}".encode()
-    challenge = _exchange(connection, b"n,," + first)
-    found = re.match(rb"r=(%b[^,]+),s=((?:[\w+/=]{4})+),i=([0-9]{1,5})(,|$)" % nonce.encode(), challenge)
-    if found is None or int(found[3]) not in ITERATIONS:
-        raise LoginRefused("The broker's first message of SCRAM is not valid.")
-    salt, iterations = b64decode(found[2] + b"==="), int(found[3])
-    salted = hashlib.pbkdf2_hmac(scram.digest, login.password.encode(), salt, iterations)
-    keys, final = credential_of_salted(scram, salted, salt, iterations), b"c=biws,r=" + found[1]
-    message = b",".join((first, challenge, final))
-    pair = hmac.digest(salted, b"Client Key", scram.digest), hmac.digest(keys.stored_key, message, scram.digest)
-    answer = _exchange(connection, final + b",p=" + b64encode(bytes(a ^ b for a, b in zip(*pair, strict=True))))
-    if not hmac.compare_digest(answer, b"v=" + b64encode(hmac.digest(keys.server_key, message, scram.digest))):
-        raise LoginRefused("The broker has not proved that it knows the password.")

@@ -1,7 +1,7 @@
 """Checks the connections of Kafka clients.
 
 K1   Each Produce request with acks=0 that the listener has read reaches the broker, also if the client closes at once.
-     Only a connection that the listener itself closes may lose requests.
+     Only a connection that the listener itself closes, or whose session has expired, may lose requests.
 K2   No client gets an error after which the real client gives up. The models in `kafka_clients` check this.
 """
 
@@ -32,7 +32,9 @@ class KafkaConnectionsChecker(Checker):
             self._produced[target, f"@{envelope.sender.rpartition('/')[0]}"] += 1
         elif type(body) is RouteGone and isinstance(listener, SimulatedListener):
             stream, got = listener.streams[body.route], self._produced.pop((target, body.route), 0)
-            if not stream.connection.cut and (read := _writes_without_acks(bytes(stream.received))):
+            login = stream.connection.session.login
+            expired = login is not None and listener.time() >= login.valid_until
+            if not stream.connection.cut and not expired and (read := _writes_without_acks(bytes(stream.received))):
                 self.premise("K1")
                 if got != read:
                     client = stream.connection.session.host

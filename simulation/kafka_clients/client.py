@@ -8,14 +8,18 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Coroutine, Generator, Iterable, Sequence
+from math import inf
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Actor, Context
 from ...transport.kafka.api_keys import APIS
 from ...transport.kafka.codec import Header, read_response, write_request
+from ...transport.kafka.login.account import Account
 from ...transport.kafka.messages.find_coordinator import FindCoordinatorRequest
 from ...transport.kafka.messages.metadata import MetadataRequest, MetadataRequestTopic
+from ...transport.kafka.messages.sasl_authenticate import SaslAuthenticateRequest
+from ...transport.kafka.messages.sasl_handshake import SaslHandshakeRequest
 from ...transport.kafka.wire import Schema
 from ..oracle import Violation
 from ..world import Micros, World
@@ -26,6 +30,7 @@ Place = tuple[str, int]
 """A topic, and the index of a partition."""
 
 BACKOFF_MS = 100
+RENEW_AT = 0.85  # of the lifetime of a session, as in the Java client
 
 NO_COORDINATOR = (
     ErrorCode.NOT_COORDINATOR,
@@ -44,6 +49,7 @@ class Setup(NamedTuple):
     bootstrap: Sequence[str]
     library: Library
     timeout_ms: int  # `request.timeout.ms`
+    account: Account | None = None  # None: the brokers demand no login
 
 
 class Future:
@@ -87,8 +93,15 @@ class BrokerConnection:
         header = Header(
             api, self._setup.library.versions.get(api.name, api.newest), self._correlation, self._setup.host
         )
-        self.stream.write(b"".join(write_request(header, request)))
+        self._write(header, request)
         return header
+
+    def _write(self, header: Header, request: Schema) -> None:
+        self.stream.write(b"".join(write_request(header, request)))
+
+    def close(self) -> None:
+        """Close the connection. The requests that were sent still arrive."""
+        self.stream.close()
 
     def ask(self, request: Schema, wait_ms: int = 0) -> Future:
         """Send a request that the broker may hold for `wait_ms`. Await the result at once."""
@@ -132,6 +145,61 @@ class BrokerConnection:
 
     def resume_writing(self) -> None:
         """Requests wait in the stream."""
+
+
+class SaslConnection(BrokerConnection):
+    """Logs in before its first request, and again before a request near the end of the session (KIP-368). Requests wait
+    meanwhile. After a refusal the connection ends, and the model tries again as after any other end.
+    """
+
+    def __init__(self, setup: Setup, broker: str, detours: dict[str, Micros]) -> None:
+        super().__init__(setup, broker, detours)
+        self._renew_at: float = 0
+        self._held: list[tuple[Header, Schema]] = []  # not empty during a login
+        self._closes = False  # after the login
+
+    def _write(self, header: Header, request: Schema) -> None:
+        if not self._held and self._world.now < self._renew_at:
+            super()._write(header, request)
+            return
+        self._held.append((header, request))
+        if len(self._held) == 1:
+            spawn(self._log_in())
+
+    def close(self) -> None:
+        self._closes = True
+        if not self._held:
+            super().close()
+
+    async def _log_in(self) -> None:
+        account = self._setup.account
+        assert account is not None, "a model without an account has plain connections"
+        tokens = account.tokens(f"{self._setup.host}-{self._world.now}")
+        token, response = next(tokens), await self._ask_ahead(SaslHandshakeRequest(account.mechanism))
+        while token is not None and response is not None and not response.error_code:
+            response = await self._ask_ahead(SaslAuthenticateRequest(token))
+            if response is not None and not response.error_code:
+                token = tokens.send(bytes(response.auth_bytes))
+        if token is not None:
+            self.stream.close()
+            return
+        self._renew_at = self._world.now + RENEW_AT * 1000 * (response.session_lifetime_ms or inf)
+        held, self._held = self._held, []
+        for each in held:
+            super()._write(*each)
+        if self._closes:
+            self.close()
+
+    def _ask_ahead(self, request: Schema) -> Future:
+        """Send a request of SASL. Its response comes before those of the requests that wait."""
+        api, response = _APIS[type(request).__name__], Future()
+        header, first_held = Header(api, api.newest, 0, self._setup.host), self._held[0][0].correlation
+        sent = sum(asked.correlation < first_held for asked, _, _ in self.in_flight)
+        self.in_flight.insert(sent, (header, self._world.now + 1000 * self._setup.timeout_ms, response))
+        super()._write(header, request)
+        if not self._watched:
+            self._watch()
+        return response
 
 
 class Topic(NamedTuple):
@@ -179,13 +247,14 @@ class KafkaClient(Actor):
         """Return the connection to a broker, and open it if necessary. Coordinators have connections of their own."""
         found = self.connections.get((broker, purpose))
         if found is None or found.stream.is_closing():
-            found = self.connections[broker, purpose] = BrokerConnection(self.setup, broker, self.detours)
+            kind = BrokerConnection if self.setup.account is None else SaslConnection
+            found = self.connections[broker, purpose] = kind(self.setup, broker, self.detours)
         return found
 
     def disconnect(self) -> None:
         """Close all connections. The bytes that were written still arrive."""
         for connection in self.connections.values():
-            connection.stream.close()
+            connection.close()
 
     def stall(self, duration: Micros) -> None:
         """Read no responses for a while."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...transport.kafka.login.account import Account
 from ..swarm import Settings
 from ..world import World
 from .classic_member import ClassicMember
@@ -21,11 +22,15 @@ PROTOCOLS: dict[str, list[type[KafkaMember]]] = {
 
 class Selection:
     """`settings` are those of the workload "kafka", or None in a run without it. Each choice depends only on the name
-    of its client, so that a schedule with fewer clients keeps the others.
+    of its client, so that a schedule with fewer clients keeps the others. `security` are the settings of that workload.
     """
 
-    def __init__(self, world: World, brokers: Sequence[str], settings: Settings | None) -> None:
+    def __init__(
+        self, world: World, brokers: Sequence[str], settings: Settings | None, security: Settings | None = None
+    ) -> None:
         self._world, self._brokers, self._settings = world, brokers, settings or {}
+        mechanism = (security or {}).get("mechanism")  # older schedules have none
+        self.account = Account(str(mechanism), "application", "secret") if mechanism else None  # None: no logins
 
     def replacing(self, host: str) -> Setup | None:
         """Return the setup of the model on this host, or None if the client is native."""
@@ -34,7 +39,7 @@ class Selection:
 
     def setup(self, host: str) -> Setup:
         library = LIBRARIES[self._world.random(f"kafka/library/{host}").choice(sorted(LIBRARIES))]
-        return Setup(self._world, host, self._brokers, library, int(self._settings["timeout_ms"]))
+        return Setup(self._world, host, self._brokers, library, int(self._settings["timeout_ms"]), self.account)
 
     def member(self, host: str) -> type[KafkaMember]:
         """Return the kind of a member. Where a group has both protocols, they alternate."""

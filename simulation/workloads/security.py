@@ -1,10 +1,12 @@
 """A workload with users: an operator changes ACLs, and an intruder sends what only nodes may send.
 
 The intruder is a super user, so that only the rule "nodes only" stops it. It copies the messages that nodes send,
-raises their numbers, and sends them to any server.
+raises their numbers, and sends them to any server. If the run has Kafka clients, they log in as a user whom the
+operator creates, and the intruder tries a wrong password.
 
     S1  No actor runs because of such a message.
     S2  At the end, the metadata of every node has the operator's acknowledged changes.
+    S3  A client with a wrong password gets no metadata.
 """
 
 from __future__ import annotations
@@ -25,11 +27,17 @@ from ...actors.messages.acls import Acl, AclFilter, Operation, Pattern, Permissi
 from ...actors.messages.admin import AdminRequest
 from ...actors.messages.envelope import Envelope
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
-from ...actors.messages.security import AlterUser, CreateAcls, DeleteAcls
+from ...actors.messages.security import AlterUser, CreateAcls, DeleteAcls, Scram
 from ...actors.metadata.authorizer import ANONYMOUS, AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
 from ...actors.metadata.image import MetadataImage
+from ...actors.metadata.scram_keys import ITERATIONS, credential_of_password
 from ...actors.node import Node
 from ...actors.quota_meter import QuotaMeter
+from ...transport.kafka.login.account import Account
+from ...transport.kafka.login.settings import LoginSettings
+from ...transport.kafka.messages.metadata import MetadataRequest
+from ..kafka_clients.client import SaslConnection, Setup, spawn
+from ..kafka_clients.libraries import JAVA_V2
 from ..state_views import images_of
 from ..swarm import Settings, Shape
 from ..workload import Command, Run, Workload
@@ -38,6 +46,7 @@ from ..world import Host, NullObserver, World
 HOST = "operator"
 TIMEOUT_MS = 5_000
 INTRUDER = Caller("k" * 40, "10.6.6.6")
+MECHANISMS = ("PLAIN", *(scram.mechanism for scram in Scram))
 _NOBODY = Incarnation(0)
 
 
@@ -78,6 +87,18 @@ class Forge(Command, frozen=True):
         world.when_ready(host, lambda: world.input(host, lambda: workload.intrude(host, node, forged)))
 
 
+class GuessPassword(Command, frozen=True):
+    """Log in at a broker with a wrong password, and ask for metadata."""
+
+    of: ClassVar[str] = "security"
+    broker: str
+
+    def perform(self, workload: Workload) -> None:
+        assert isinstance(workload, SecurityWorkload)
+        if (account := workload.run.kafka.account) is not None:
+            spawn(workload.guess(self.broker, account._replace(password="a guess")))
+
+
 class _Overheard(NullObserver):
     """Remembers the last message of each kind that only nodes may send."""
 
@@ -97,7 +118,11 @@ class SecurityWorkload(Workload):
 
     @classmethod
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
-        return {"every_us": random.randint(20_000, 100_000)}
+        return {
+            "every_us": random.randint(20_000, 100_000),
+            "mechanism": random.choice(MECHANISMS),
+            "reauth_ms": random.choice((0, 2_000, 5_000)),
+        }
 
     def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
@@ -108,18 +133,27 @@ class SecurityWorkload(Workload):
         self._added = 0
         self.world.observers.append(self.overheard)
         run.machines.first_level = HIGHEST_LEVEL
-        run.machines.static_configs |= {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: f"{ANONYMOUS};User:intruder"}
+        clients = ANONYMOUS
+        if (account := run.kafka.account) is not None:
+            run.machines.login = LoginSettings(mechanisms=MECHANISMS, reauth_ms=int(settings["reauth_ms"]))
+            clients = f"User:{account.user}"
+        run.machines.static_configs |= {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: f"{clients};User:intruder"}
         self.host(HOST, "admin", AdminActor(LeadershipCache(run.machines.brokers), self), [TOPIC_LEADERSHIP])
         self.clients = [HOST]
 
     def begin(self) -> None:
         super().begin()
-        self._register()
+        self._register(AlterUser(0, _NOBODY, "intruder", key=INTRUDER.key))
         every_us = int(self.settings["every_us"])
         self.every(lambda: self.chance.randint(every_us // 2, every_us * 3 // 2), self._draw_step)
+        account, brokers = self.run.kafka.account, self.run.machines.brokers
+        if account is not None and self.world.hosts[brokers[0]].listen is not None:
+            keys = [credential_of_password(each, account.password.encode(), b"salt", ITERATIONS[0]) for each in Scram]
+            self._register(AlterUser(0, _NOBODY, account.user, keys))
+            self.every(lambda: 10 * every_us, lambda: self.ask(GuessPassword(self.chance.choice(brokers))))
 
-    def _register(self) -> None:
-        self.request(AlterUser(0, _NOBODY, "intruder", key=INTRUDER.key), None)
+    def _register(self, user: AlterUser) -> None:
+        self.request(user, user)
 
     def _draw_step(self) -> None:
         """An ACL is removed only after its creation was acknowledged, and is never added again."""
@@ -133,8 +167,8 @@ class SecurityWorkload(Workload):
             self._added += 1
             self.ask(ChangeAcl(self._added, add=True))
 
-    def request(self, request: AdminRequest, token: ChangeAcl | None) -> None:
-        """Send a request of the operator. None as token: it registers the intruder."""
+    def request(self, request: AdminRequest, token: ChangeAcl | AlterUser) -> None:
+        """Send a request of the operator."""
         self.pending += 1
         command = AlterCluster(token, "the ACLs", lambda n, me: replace(request, id=n, client=me), TIMEOUT_MS)
         self.world.tell(HOST, "admin", command)
@@ -150,6 +184,13 @@ class SecurityWorkload(Workload):
         node.ran |= ran
         if node.gate.user_of(INTRUDER.key) is not None:
             self.forged.add(kind)
+
+    async def guess(self, broker: str, account: Account) -> None:
+        """Complain if a broker answers a client with this account."""
+        connection = SaslConnection(Setup(self.world, HOST, [broker], JAVA_V2, TIMEOUT_MS, account), broker, {})
+        if await connection.ask(MetadataRequest([])) is not None:
+            self.complaints.append(f"S3: {broker} has accepted a wrong password with {account.mechanism}")
+        connection.close()
 
     def settled(self) -> bool:
         return not self.pending
@@ -176,8 +217,8 @@ class SecurityWorkload(Workload):
     def failed(self, token: object, failure: Failure) -> None:
         self.pending -= 1
         self.failures[failure.error.name] = self.failures.get(failure.error.name, 0) + 1
-        if token is None and not self.finished:
-            self._register()
+        if isinstance(token, AlterUser) and not self.finished:
+            self._register(token)
 
     def closed(self) -> None:
         """Never called: this workload does not need this response."""

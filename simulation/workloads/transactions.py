@@ -223,7 +223,7 @@ class TransactionsWorkload(Workload):
 
     def _setup(self, name: str) -> Setup:
         library = LIBRARIES.get(self._client(name), JAVA_V2)
-        return Setup(self.world, name, self.run.machines.brokers, library, 1_500)
+        return Setup(self.world, name, self.run.machines.brokers, library, 1_500, self.run.kafka.account)
 
     def _writer(self, boot: Boot) -> dict[str, Actor]:
         name, transactional_id, setup = boot.name, self._ids[boot.name], self._setup(boot.name)

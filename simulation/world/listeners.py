@@ -7,20 +7,28 @@ the actors like those of any other client. An exception that a real node would o
 from __future__ import annotations
 
 from collections.abc import Callable
+from concurrent.futures import Future
 from functools import partial
 
 from msgspec.structs import replace
 
 from ...actors.kernel import Incarnation, Message, Millis
 from ...actors.messages.envelope import VERSION, Envelope, RouteGone
+from ...actors.messages.security import ScramCredential
 from ...actors.node import Node
 from ...transport.kafka.connection import Connection
 from ...transport.kafka.event_loop import Transport
 from ...transport.kafka.limits import Limits
 from ...transport.kafka.listener import KafkaListener
+from ...transport.kafka.login.login import Login, Logins
+from ...transport.kafka.login.settings import LoginSettings
 from ...transport.kafka.metadata_view import MetadataView
+from ...transport.passwords import password_fits
 from . import World
-from .host import Host
+from .host import Host, Micros
+
+CHECK: Micros = 20_000
+"""The longest time for the check of a password."""
 
 
 class _Timer:
@@ -32,15 +40,27 @@ class _Timer:
 
 
 class SimulatedListener:
-    """The listener of one process. It is the `Scheduler` and the `NodeInputs` of its `core`."""
+    """The listener of one process. It is the `Scheduler` and the `NodeInputs` of its `core`. With `login`, clients
+    must log in with SASL.
+    """
 
-    def __init__(self, world: World, host: Host, node: Node, view: MetadataView, limits: Limits) -> None:
+    def __init__(
+        self,
+        world: World,
+        host: Host,
+        node: Node,
+        view: MetadataView,
+        limits: Limits,
+        login: LoginSettings | None = None,
+    ) -> None:
         self._world, self._host, self._node = world, host, node
         self.core = KafkaListener(view, limits, self._log)
         self.routes = self.core.routes = f"{KafkaListener.routes}{host.life}-"  # observers tell the processes apart
         self.reply, self.peer_dropped, self.peer_back = self.core.reply, self.core.peer_dropped, self.core.peer_back
         self.streams: dict[str, AcceptedStream] = {}  # by route
         self._stepping = False  # a step is scheduled
+        self._chance = world.random(f"logins/{host.name}/{host.life}")
+        self._logins = None if login is None else Logins(login, self.core.state, self._check, self._nonce)
         self.core.start(self, self._step_soon)
 
     @property
@@ -49,10 +69,14 @@ class SimulatedListener:
 
     def accept(self, transport: Transport, client: str) -> AcceptedStream:
         stream = AcceptedStream(self.core.accept(transport, client))
+        if self._logins is not None:
+            stream.connection.session.login = Login(self._logins, stream.connection)
         self.streams[stream.connection.session.route] = stream
         return stream
 
     def turned(self) -> None:
+        if self._logins is not None:
+            self._logins.dismiss_deleted_users()
         self.core.turned()
         if self.core.pending:
             self._step_soon()
@@ -70,6 +94,21 @@ class SimulatedListener:
     def _log(self, line: str) -> None:
         if "Traceback" in line:
             self._world.at(0, partial(_fail, line))  # later, because the listener would catch it here
+
+    # --- For logins ---
+
+    def _check(self, credential: ScramCredential, password: bytes) -> Future[bool]:
+        check: Future[bool] = Future()
+
+        def finish() -> None:
+            if not check.cancelled():
+                check.set_result(password_fits(credential, password))
+
+        self._world.later(self._host, self._chance.randrange(CHECK), finish)
+        return check
+
+    def _nonce(self) -> str:
+        return self._chance.randbytes(16).hex()
 
     # --- Scheduler ---
 

@@ -171,7 +171,7 @@ def test_no_user_can_fetch_a_credential_not_even_a_super_user(cluster, tmp_path)
 @pytest.mark.long
 @at_limit("guard.MAX_CHECKS")
 def test_a_client_that_has_logged_in_passes_a_full_queue_of_wrong_passwords(cluster, user, monkeypatch):
-    free, costs, fits = threading.Event(), set(), passwords._fits
+    free, costs, fits = threading.Event(), set(), passwords.password_fits
 
     def held(credential, password):
         costs.add((credential.scram, credential.iterations))
@@ -184,7 +184,7 @@ def test_a_client_that_has_logged_in_passes_a_full_queue_of_wrong_passwords(clus
         checker = guard.Guard(cluster.access, AccessRefusals(lambda event: None, lambda: 0.0))
         running = asyncio.create_task(checker.keep_open())
         await admit(user)
-        monkeypatch.setattr(passwords, "_fits", held)
+        monkeypatch.setattr(passwords, "password_fits", held)
         names = [user, "nobody"] * (guard.MAX_CHECKS // 2)
         flood = asyncio.gather(*(admit(name, "mistaken") for name in names), return_exceptions=True)
         try:

@@ -26,6 +26,7 @@ class SessionLogin(Protocol):
     """The part of `login.Login` that connections and handlers use."""
 
     mechanisms: tuple[str, ...]
+    valid_until: float
 
     @property
     def bare(self) -> bool: ...

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import jwt
 
 from ...changing_files import Reloaded, UnusableFile
+from ...clock import wall_ns
 from .tokens import LoginFailed
 
 MIN_RSA_BITS = 2048  # RFC 7518, section 3.3
@@ -81,6 +82,10 @@ class TokenCheck(NamedTuple):
         if not isinstance(user, str) or not user.strip() or not user.isprintable() or not math.isfinite(ends):
             raise LoginFailed(f"the claim `{self.subject_claim}` or `exp` of the token is not valid")
         return user, ends
+
+    def ms_until(self, ends: float) -> float:
+        """Return the time that a token has left, by the clock that judged it. A fault may shift that of the node."""
+        return ends * 1000 - wall_ns() / 1e6
 
     def _claims(self, token: str) -> dict[str, Any]:
         header = jwt.get_unverified_header(token)

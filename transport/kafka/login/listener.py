@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Callable
 
+from ...passwords import PasswordChecks
 from ...tls_stream import Handshakes
 from ..connection import Connection
 from ..event_loop import Transport
@@ -29,9 +31,9 @@ class LoginListener(SocketListener):
         max_connections: int | None = None,
     ) -> None:
         super().__init__(address, view, limits, log, native_port, max_connections)
-        self.logins = Logins(settings, self.state)
+        self._passwords = PasswordChecks()
+        self.logins = Logins(settings, self.state, self._passwords.check, lambda: secrets.token_hex(16))
         self._handshakes = Handshakes()
-        self._checked = -1  # the end of the metadata at the last search for deleted users
 
     def _protocol(self) -> SocketProtocol:
         if self.logins.settings.contexts is None:
@@ -44,15 +46,9 @@ class LoginListener(SocketListener):
         return connection
 
     def turned(self) -> None:
-        image = self.state.view.image
-        if image.end != self._checked:  # first, so that a deleted user gets no more responses
-            self._checked = image.end
-            for (name, created), logins in [*self.logins.of_users.items()]:
-                user = image.security.users.get(name)
-                for login in [*logins] if user is None or user.created != created else ():
-                    login.end("login", "the user was deleted, so its connection ends")
+        self.logins.dismiss_deleted_users()
         super().turned()
 
     def close(self) -> None:
         super().close()
-        self.logins.passwords.close()
+        self._passwords.close()

@@ -2,15 +2,17 @@
 
 The dispatcher asks `admits` before each request, at the moment when it would begin. Requests that the client has sent
 ahead wait behind those of SASL, so the answer depends on the result of the login.
+
+A login does no I/O. It has the clock and the timers of its listener, and `Logins` gets what else it needs from outside:
+from `listener.py` in a process, and from `simulation/world/listeners.py` in the simulator.
 """
 
 from __future__ import annotations
 
-import asyncio
 import hmac
-import secrets
+from collections.abc import Callable
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from msgspec.structs import replace
 
@@ -18,8 +20,7 @@ from ....actors.errors import ErrorCode
 from ....actors.events.security import RefusalKind
 from ....actors.messages.security import Scram, ScramCredential
 from ....actors.metadata.authorizer import ANONYMOUS, Identity
-from ...clock import wall_ns
-from ...passwords import PasswordChecks, credential_of, false_credential
+from ...passwords import credential_of, false_credential
 from ...tls_subject import subject_of
 from ..api_keys import API_VERSIONS, APIS
 from ..client_session import WaitingRequest
@@ -75,14 +76,43 @@ class _Exchange:
         self.bad_token = ""  # why a token was refused, while its client has yet to confirm the challenge
 
 
-class Logins:
-    """The state that the logins of one listener share."""
+class PasswordCheck(Protocol):
+    """The part of a future that a login uses. The result is whether the password fits."""
 
-    def __init__(self, settings: LoginSettings, state: ListenerState) -> None:
-        self.settings, self.state = settings, state
-        self.passwords = PasswordChecks()
+    def add_done_callback(self, callback: Callable[[object], object], /) -> None: ...
+
+    def result(self) -> bool: ...
+
+    def cancel(self) -> object: ...
+
+
+class Logins:
+    """The state that the logins of one listener share. `check` begins to check a password, which takes milliseconds.
+    `nonce` returns a text that no client can predict.
+    """
+
+    def __init__(
+        self,
+        settings: LoginSettings,
+        state: ListenerState,
+        check: Callable[[ScramCredential, bytes], PasswordCheck],
+        nonce: Callable[[], str],
+    ) -> None:
+        self.settings, self.state, self.check, self.nonce = settings, state, check, nonce
         self.budget = MemoryBudget(replace(state.limits, queued_max_request_bytes=STRANGERS_BYTES))
         self.of_users: dict[tuple[str, int], dict[Login, None]] = {}  # by name and `created` of a user in the metadata
+        self._searched = -1  # the end of the metadata at the last search for deleted users
+
+    def dismiss_deleted_users(self) -> None:
+        """End their connections. Call this before the responses of a turn leave, so that they get no more."""
+        image = self.state.view.image
+        if image.end == self._searched:
+            return
+        self._searched = image.end
+        for (name, created), logins in [*self.of_users.items()]:
+            user = image.security.users.get(name)
+            for login in [*logins] if user is None or user.created != created else ():
+                login.end("login", "the user was deleted, so its connection ends")
 
 
 class Login:
@@ -93,10 +123,10 @@ class Login:
         self._settings, self._state = logins.settings, logins.state
         self.mechanisms = self._settings.mechanisms
         self._stage = _Stage.STRANGER if self._settings.contexts is None else _Stage.TLS
-        self._valid_until = -_FOR_EVER  # in the scheduler's time
+        self.valid_until = -_FOR_EVER  # in the scheduler's time
         self._mechanism = ""
         self._exchange: _Exchange | None = None
-        self._check: asyncio.Future[bool] | None = None  # of a password
+        self._check: PasswordCheck | None = None  # None unless a password is being checked
         self._user: tuple[str, int] | None = None  # its key in `Logins.of_users`
         self._deadline = self._state.scheduler.call_later(self._settings.login_ms / 1000, self._too_late)
         if self._settings.mechanisms:
@@ -131,7 +161,7 @@ class Login:
         if len(frame) < HEADER_LEAST:
             self.end("login", f"a frame of {len(frame)} bytes is not a request")
             return False
-        if self._state.now < self._valid_until or (key := int.from_bytes(frame[:2])) in _BEFORE_LOGIN:
+        if self._state.now < self.valid_until or (key := int.from_bytes(frame[:2])) in _BEFORE_LOGIN:
             return True
         if self._known:
             self.end("login", "the session has expired, and the client has not logged in again")
@@ -203,7 +233,7 @@ class Login:
         session = self._connection.session
         session.identity = Identity(principal, session.host)
         self._advance(_Stage.KNOWN)
-        self._valid_until = until
+        self.valid_until = until
         self._deadline.cancel()
         self._connection.limit(self._state.budget, HEADER_LEAST, self._state.limits.socket_request_max_bytes)
 
@@ -246,7 +276,7 @@ class Login:
             if self._mechanism in _SCRAMS and exchange.scram is None:
                 first = read_client_first(token)
                 credential = self._credential(first.user, _SCRAMS[self._mechanism])
-                exchange.scram = ScramExchange(first, credential, secrets.token_hex(16))
+                exchange.scram = ScramExchange(first, credential, self._logins.nonce())
                 return response(error_message=None, auth_bytes=exchange.scram.challenge)
             proven = await self._prove(token, exchange.scram, context)
             if self._known and f"User:{proven.user}" != self._connection.session.identity.principal:
@@ -280,15 +310,14 @@ class Login:
         except LoginFailed as failure:
             raise _BadToken(failure.cause) from None
         check_acting(acting, user)
-        # The real clock, which has judged the token. A fault may have shifted that of the node.
-        return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, ends * 1000 - wall_ns() / 1e6))))
+        return _Proven(user, lifetime_ms=max(1, int(min(_LONGEST_MS, self._settings.tokens.ms_until(ends)))))
 
     async def _plain(self, name: str, password: bytes, context: WaitingRequest) -> _Proven:
         static = self._settings.users.get(name)
         if static is not None and hmac.compare_digest(static.encode(), password):
             return _Proven(name)
         credential = self._credential(name, None)  # also for a static user, so that each failure takes the same time
-        self._check = check = self._logins.passwords.check(credential, password)
+        self._check = check = self._logins.check(credential, password)
         check.add_done_callback(lambda _: self._wake(context))
         await context.answer(object)
         self._check = None

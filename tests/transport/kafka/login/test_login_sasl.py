@@ -170,7 +170,7 @@ def test_the_answer_to_a_failed_login_waits_for_the_delay():
 
 def test_others_are_served_while_a_password_is_checked_and_a_client_that_leaves_costs_no_check(monkeypatch):
     go_on, checked = threading.Event(), []
-    monkeypatch.setattr(passwords, "_fits", lambda _, password: checked.append(password) or go_on.wait(20))
+    monkeypatch.setattr(passwords, "password_fits", lambda _, password: checked.append(password) or go_on.wait(20))
     with sasl() as place, place.client() as first, place.client() as other:
         first.send(frames(*plain("alice", "first")))
         assert eventually(lambda: checked)
