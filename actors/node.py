@@ -25,7 +25,7 @@ import msgspec
 from ..storage.disk.interface import Disk, Generation, JobId
 from ..storage.disk.jobs import Job
 from .controlled_time import ControlledTime
-from .errors import LATER_ERRORS, with_known_errors
+from .errors import with_known_errors
 from .kernel import (
     IDLE_TICK_MS,
     TICK_MS,
@@ -111,7 +111,7 @@ class _Context(Context):
             if (visible := node.gate.answer_for(peer, message)) is None:
                 return
             message = visible
-        if LATER_ERRORS and (level := self.levels.of(peer)) < HIGHEST_LEVEL:
+        if (level := self.levels.of(peer)) < HIGHEST_LEVEL:
             message = with_known_errors(message, level)
         to_incarnation = node._incarnations.get(peer, _UNKNOWN)
         envelope = Envelope(VERSION, self.me, node.incarnation, actor, to_incarnation, message, self.levels.highest)
@@ -180,11 +180,8 @@ class Node:
         # unchanged.
         self.ran: set[str] = set()
         self._contexts = {name: _Context(self, name) for name in actors}
-        self._turn_enders = [
-            (actor, self._contexts[name])
-            for name, actor in actors.items()
-            if type(actor).on_turn_end is not Actor.on_turn_end
-        ]
+        self._turn_enders = self._actors_with("on_turn_end")
+        self._flush_watchers = self._actors_with("on_synced")
         self._incarnations: dict[str, Incarnation] = {}  # by endpoint and by route: the incarnation in the last message
         self._heap: list[_TimerEntry] = []
         self._sequence = 0
@@ -193,6 +190,14 @@ class Node:
         self._jobs: dict[JobId, tuple[str, Job]] = {}
         self._effects = Effects([], [], [], [], None)
         self.has_effects = False  # whether `flush` has anything new
+
+    def _actors_with(self, handler: str) -> list[tuple[Actor, Context]]:
+        """Return the actors that define this handler, with their contexts."""
+        return [
+            (actor, self._contexts[name])
+            for name, actor in self.actors.items()
+            if getattr(type(actor), handler) is not getattr(Actor, handler)
+        ]
 
     # --- Inputs ---
 
@@ -297,7 +302,8 @@ class Node:
             self.lateness.timer_fired(due, now)
             self.ran.add(name)
             self.actors[name].on_timer(timer, context)
-            self._drain()
+            if self._local_messages:
+                self._drain()
 
     def flush_began(self, now: Millis) -> None:
         """The disk has begun a flush, whose end `synced` reports. This has no effects."""
@@ -309,6 +315,15 @@ class Node:
         """
         self.now, self.wall = now, wall
         self.lateness.stalls.flush_ended(now)
+        if self._awaiting_flush:
+            self._release(generation)
+        self.ran.update(self.actors)
+        for actor, context in self._flush_watchers:
+            actor.on_synced(generation, context)
+        if self._local_messages:
+            self._drain()
+
+    def _release(self, generation: Generation) -> None:
         keep: deque[tuple[Generation, Outgoing]] = deque()
         for after, outgoing in self._awaiting_flush:
             if after <= generation:
@@ -316,10 +331,6 @@ class Node:
             else:
                 keep.append((after, outgoing))
         self._awaiting_flush = keep
-        self.ran.update(self.actors)
-        for name, actor in self.actors.items():
-            actor.on_synced(generation, self._contexts[name])
-        self._drain()
 
     def job_done(self, job_id: JobId, result: object, error: str | None, now: Millis, wall: Millis) -> None:
         """A job has ended: pass its result to the actor that submitted it."""

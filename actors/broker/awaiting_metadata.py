@@ -40,7 +40,7 @@ class AwaitingMetadata:
 
     def defer_if_newer(self, sender: Address, request: Request, image: MetadataImage, ctx: Context) -> bool:
         """Delay a request if it names a newer leader epoch than the image has. Return True if it waits now."""
-        if len(self._requests) >= MAX_WAITING or not any(_newer(image, *asked) for asked in asked_for(request)):
+        if len(self._requests) >= MAX_WAITING or not _names_newer_epoch(request, image):
             return False
         size = _batch_bytes(request)
         if size and self._bytes and self._bytes + size > MAX_WAITING_BYTES:
@@ -70,9 +70,12 @@ def _batch_bytes(request: Request) -> int:
     return sum(len(batch.batch) for batch in request.batches) if isinstance(request, Produce) else 0
 
 
-def _newer(image: MetadataImage, partition: Partition, epoch: int) -> bool:
-    state = image.partitions.get(partition)
-    return epoch >= 0 and (state is None or epoch > state.leader_epoch)
+def _names_newer_epoch(request: Request, image: MetadataImage) -> bool:
+    for partition, epoch in asked_for(request):
+        state = image.partitions.get(partition)
+        if epoch >= 0 and (state is None or epoch > state.leader_epoch):
+            return True
+    return False
 
 
 def asked_for(request: Request | DeleteRecords) -> list[tuple[Partition, int]]:

@@ -339,6 +339,12 @@ class Broker(Actor):
 
     def _dispatch(self, sender: Address, message: Message, ctx: Context) -> None:
         match message:
+            case Produce() | Consume() | FindOffsets() | FindEpochEnds():
+                self.cleaner.client_served()
+                if self._awaiting_metadata.defer_if_newer(sender, message, self.image, ctx):
+                    self.metadata.refresh(ctx)
+                else:
+                    self._serve(sender, message, ctx)
             case HeartbeatReply():
                 self.majority_watch.heard(ctx)
                 self.lifecycle.on_reply(message, ctx, self.metadata.epoch)
@@ -349,12 +355,6 @@ class Broker(Actor):
                 self.majority_watch.heard(ctx)
                 self._adopt(self.metadata.on_update(message, ctx), ctx)
                 self.lifecycle.on_active_controller(self.metadata.active, ctx)
-            case Produce() | Consume() | FindOffsets() | FindEpochEnds():
-                self.cleaner.client_served()
-                if self._awaiting_metadata.defer_if_newer(sender, message, self.image, ctx):
-                    self.metadata.refresh(ctx)
-                else:
-                    self._serve(sender, message, ctx)
             case Synced():
                 self.follower_fetches.on_synced(message, ctx)
                 self.isr_maintenance.propose(ctx)
@@ -479,9 +479,10 @@ class Broker(Actor):
         self._flushed = generation
         self._flush_not_counted.update(self._unsynced)
         self._tell_logs_of_flush(ctx)
-        if not self.controlled_shutdown.closed:
+        if self.controlled_shutdown.closed:
+            self.controlled_shutdown.synced(generation, ctx)
+        else:
             self.cleaner.synced(ctx)
-        self.controlled_shutdown.synced(generation, ctx)
         self._flush_replies(ctx)
 
     def _tell_logs_of_flush(self, ctx: Context) -> None:
@@ -509,7 +510,8 @@ class Broker(Actor):
                 self._advance(replica, ctx)
             elif replica.following is not None:
                 moved.setdefault(replica.leader, []).append(partition)
-        self.fetchers.synced(moved, self.broker_epoch, ctx)
+        if moved:
+            self.fetchers.synced(moved, self.broker_epoch, ctx)
 
     def _drop_unflushed(self, ctx: Context) -> None:
         """Take replicas offline whose files were missing at a flush, before the flush counts for anything."""

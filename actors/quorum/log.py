@@ -153,7 +153,7 @@ class QuorumLog:
         the log.
         """
         assert self.log is not None
-        moved = self.log.synced(generation)
+        moved = not self.log.settled and self.log.synced(generation)  # beside a broker, most flushes are for records
         if self._loading is None or generation < self._loading[0]:
             return moved, False
         self._empty()

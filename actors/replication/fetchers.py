@@ -88,8 +88,10 @@ class Fetchers:
         for leader in sorted(moved):
             fetcher = self._by_leader.get(leader)
             if fetcher is not None:
-                fetcher.tell_synced(self._at(leader), broker_epoch, moved[leader], ctx)
-                self._poll(fetcher, broker_epoch, ctx)
+                to = self._at(leader)
+                fetcher.tell_synced(to, broker_epoch, moved[leader], ctx)
+                self._request += 1
+                fetcher.poll(to, broker_epoch, self._request, ctx)
 
     def answered(self, sender: Address, answer: Fetched, broker_epoch: int, ctx: Context) -> list[Partition]:
         """Handle an answer. Return the partitions whose logs may have changed."""

@@ -23,15 +23,12 @@ class PathTree:
 
     def add(self, path: str) -> None:
         """Add a path and the directories above it."""
-        while path:
+        if path:
             directory = parent(path)
-            names = self._inside.get(directory)
-            if names is None:
-                names = self._inside[directory] = {}
-            elif path in names:
-                return
-            names[path] = None
-            path = directory
+            if directory not in self._inside:  # otherwise it is in the set, with all above it
+                self._inside[directory] = {}
+                self.add(directory)
+            self._inside[directory][path] = None
 
     def discard(self, path: str) -> None:
         """Remove a path that has nothing below it. The directories above it stay."""

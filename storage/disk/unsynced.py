@@ -113,7 +113,10 @@ class Unsynced:
 
     def _above(self, path: str, *, lazy: bool) -> None:
         adopted, urgent = self._adopted, bool(self.lazy_directories) and not lazy
-        for directory in ancestors(path) if path else ():
+        above = ancestors(path) if path else ()
+        if not urgent and adopted.issuperset(above):
+            return  # each write but the first
+        for directory in above:
             if directory in adopted and not (urgent and directory in self.lazy_directories):
                 continue
             self._adopted.add(directory)
