@@ -1,14 +1,14 @@
 """Starts and stops a node, in the same way for a process and for a thread."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from functools import partial
+from typing import TYPE_CHECKING, NotRequired, TypedDict
 
 from ...actors.access_refusals import AccessRefusals
-from ...actors.broker.broker import Broker, Stop
+from ...actors.broker.broker import Stop
 from ...actors.broker.writes import RESERVE_BYTES
-from ...actors.event_feed import REMEMBERED, EventLogged
-from ...actors.kernel import Address, Event, address
+from ...actors.event_feed import REMEMBERED
+from ...actors.kernel import Address, Event
 from ...actors.node import Node
 from ...actors.quota_meter import QuotaMeter
 from ...storage.disk.descriptors import LEAST_SHARE, METRICS_DESCRIPTORS, descriptor_budget
@@ -17,16 +17,22 @@ from ...storage.disk.real import RealDisk
 from ...transport.clock import monotonic, monotonic_ns
 from ...transport.node_loop import NodeLoop
 from ..config.link_ports import dialled
+from ..config.settings import NodeConfig
 from ..directory.event_file import EventFile
 from ..directory.format_migration import migrate
 from ..directory.layout import FormattedCluster
 from ..directory.moved_addresses import moved_addresses
 from .added_nodes import AddedNodes
-from .assembly import EVENTS, MakeNode, assemble, kafka_listener, node_endpoints
+from .assembly import MakeNode, assemble, kafka_listener, node_endpoints
 from .node_actors import BROKER
+from .node_events import NodeEvents
 from .reports import NodeReport
-from .services import Services
+from .services import Service, Services
 from .slow_inputs import SlowInputs
+
+if TYPE_CHECKING:  # only secure clusters load them
+    from ...transport.zmq_sockets.admission import Doorkeeper
+    from ...transport.zmq_sockets.curve import CurveKeys
 
 RESERVE = RESERVE_BYTES // 2
 """The part of the broker's reserve that followers leave free. They use the rest to copy what leaders have accepted."""
@@ -62,53 +68,20 @@ def opened_node(
         migrate(disk)
         file = stack.enter_context(closing(EventFile(directory, node_id)))
         made = assemble(formatted, node_id, disk, make_node, file.newest(REMEMBERED))
-        place = node_endpoints(config, node)
-        events = _Events(file, made.endpoint, AddedNodes(place), log)
+        events = NodeEvents(file, made.endpoint, AddedNodes(node_endpoints(config, node)), log)
         refusals, meter = AccessRefusals(events.refused, _seconds), QuotaMeter(_seconds)
-        keys, doorkeeper = None, None
-        if config.cluster.secure:
-            from .secure_node import secure_node
-
-            keys, doorkeeper = secure_node(formatted, directory, made, refusals, meter)
+        sockets = _socket_options(formatted, node, made, refusals, meter)
         connections = max(LEAST_SHARE, budget.connections - (METRICS_DESCRIPTORS if node.metrics else 0))
         listener = kafka_listener(formatted, node_id, made, log, connections, refusals, meter)
-        slow_inputs = SlowInputs(log, _seconds)
 
-        services = Services(formatted, node, made, events.of, refusals, log, stack)
-        services.add(on_start)
+        services = Services(formatted, node, made, events, refusals, SlowInputs(log, _seconds), log, stack)
+        services.add(Service(on_start))
         services.add_progress(tell, lambda: system.reads)
-        if node.is_registry:
-            services.add_registry(tell)
-        listeners = getattr(listener, "listeners", [listener] if listener else [])
-        services.note_certificates(listeners)
-        metrics = services.add_metrics(node.metrics, listeners, meter, slow_inputs) if node.metrics else None
-        if services.certificates:
-            services.add_certificate_watch()
-        if node.has_workload:
-            services.add_workload()
+        services.add_configured(tell, getattr(listener, "listeners", [listener] if listener else []), meter)
+        if on_event is not None:
+            events.observers.append(on_event)
 
-        events.observers = [each for each in (metrics and metrics.note, on_event) if each]
-        events.loop = NodeLoop(
-            made,
-            bind=place.bind,
-            broadcast=place.broadcast,
-            subscribe=place.subscribe,
-            topics={"M": BROKER},
-            listener=listener,
-            watch=place.watch,
-            insecure=config.cluster.insecure,
-            keys=keys,
-            doorkeeper=doorkeeper,
-            dial=moved_addresses(formatted) | dialled(config, formatted.links, node_id),
-            on_start=services.start,
-            on_stop=services.stop,
-            on_event=events.note,
-            on_turn=_serving_reporter(node_id, made, tell),
-            on_slow=slow_inputs.note,
-            on_flushed=None if metrics is None else metrics.flushes.observe,
-            log=log,
-            signals=signals,
-        )
+        events.loop = NodeLoop(made, listener=listener, log=log, signals=signals, **sockets, **services.callbacks())
         yield events.loop, events.note
 
 
@@ -116,50 +89,40 @@ def _seconds() -> float:
     return monotonic_ns() / 1e9
 
 
-class _Events:
-    """Takes each event of a node to its file, to its feed and to the observers."""
+class _SocketOptions(TypedDict):
+    """The arguments of `NodeLoop` that describe its ZeroMQ sockets."""
 
-    loop: NodeLoop
-
-    def __init__(self, file: EventFile, endpoint: str, added_nodes: AddedNodes, log: Callable[[str], None]) -> None:
-        self._file, self._endpoint, self._added_nodes, self._log = file, endpoint, added_nodes, log
-        self.observers: list[Callable[[Event], None]] = []
-
-    def note(self, actor: Address, event: Event) -> None:
-        self._added_nodes.note(event, self.loop)
-        self.loop.tell(EVENTS, EventLogged(self._file.write(actor, event)))
-        for observer in self.observers:
-            observer(event)
-
-    def of(self, actor: str) -> Callable[[Event], None]:
-        """Return a function that writes events in the name of this actor."""
-        return partial(self.note, address(self._endpoint, actor))
-
-    def refused(self, event: Event) -> None:
-        self._log(f"{event.sentence()}: {event.cause}")
-        self.of("node")(event)
+    bind: str
+    broadcast: str | None
+    subscribe: Sequence[str]
+    watch: Sequence[str]
+    topics: Mapping[str, str]
+    dial: Mapping[str, str]
+    insecure: bool
+    keys: NotRequired["CurveKeys"]
+    doorkeeper: NotRequired["Doorkeeper"]
 
 
-def _serving_reporter(
-    node_id: int, node: Node, tell: Callable[[NodeReport], None]
-) -> Callable[[NodeLoop], None] | None:
-    """Return the function that reports, at the end of a turn, that the node's broker has begun to serve.
+def _socket_options(
+    formatted: FormattedCluster, node: NodeConfig, made: Node, refusals: AccessRefusals, meter: QuotaMeter
+) -> _SocketOptions:
+    """Say where the node listens and connects. In a secure cluster, it also gets its keys and its gate."""
+    config = formatted.config
+    place = node_endpoints(config, node)
+    options = _SocketOptions(
+        bind=place.bind,
+        broadcast=place.broadcast,
+        subscribe=place.subscribe,
+        watch=place.watch,
+        topics={"M": BROKER},
+        dial=moved_addresses(formatted) | dialled(config, formatted.links, node.id),
+        insecure=config.cluster.insecure,
+    )
+    if config.cluster.secure:
+        from .secure_node import secure_node
 
-    The controller knows earlier that it has unfenced the broker, but the broker's port may still be closed then. The
-    broker then refuses records until the answer to a heartbeat gives it a lease.
-    """
-    broker = node.actors.get(BROKER)
-    if not isinstance(broker, Broker):
-        return None
-    told = False
-
-    def report(_: NodeLoop) -> None:
-        nonlocal told
-        if not told and broker.serving and broker.image.may_lead(node_id) and not broker.lifecycle.fenced:
-            told = True
-            tell(NodeReport("serving", node_id))
-
-    return report
+        options["keys"], options["doorkeeper"] = secure_node(formatted, config.data_of(node), made, refusals, meter)
+    return options
 
 
 def finish(node_loop: NodeLoop, node_id: int, formatted: FormattedCluster) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from ...actors.broker.broker import Broker
 from ...actors.controller.controller import Controller
 from ...actors.node import Node
+from ...transport.node_loop import NodeLoop
 from .node_actors import BROKER, CONTROLLER
 from .reports import NodeReport
 
@@ -44,6 +45,26 @@ class StartProgress:
             if now != before:
                 before = now
                 self._report(NodeReport("progress", self._node_id, text))
+
+
+def serving_reporter(node_id: int, node: Node, tell: Callable[[NodeReport], None]) -> Callable[[NodeLoop], None] | None:
+    """Return the function that reports, at the end of a turn, that the node's broker has begun to serve.
+
+    The controller knows earlier that it has unfenced the broker, but the broker's port may still be closed then. The
+    broker then refuses records until the answer to a heartbeat gives it a lease.
+    """
+    broker = node.actors.get(BROKER)
+    if not isinstance(broker, Broker):
+        return None
+    told = False
+
+    def report(_: NodeLoop) -> None:
+        nonlocal told
+        if not told and broker.serving and broker.image.may_lead(node_id) and not broker.lifecycle.fenced:
+            told = True
+            tell(NodeReport("serving", node_id))
+
+    return report
 
 
 def starting(node: Node) -> str | None:
