@@ -8,6 +8,7 @@ import argparse
 import os
 import socket
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -209,8 +210,6 @@ def watching_access_of(arguments: argparse.Namespace) -> "Access":
     """Return `access_of` for an observer, which would show a user without the right an idle cluster. Raises
     NotAuthorized for such a user.
     """
-    from contextlib import suppress
-
     from ...client import Admin
     from ...client.errors import NoBrokers, OperationTimeout
 

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from ...cluster.config.units import without_unit
 from .arguments import Parser, WrongUsage
+from .output import as_json, table
 
 if TYPE_CHECKING:
     from ...actors.messages.admin import ConfigEntry
@@ -45,8 +46,6 @@ def add_all(parser: Parser) -> None:
 
 def show(entries: "list[ConfigEntry]", arguments: argparse.Namespace) -> None:
     """Print configs as a table or as JSON."""
-    from .output import as_json, table
-
     if arguments.json:
         as_json(
             [

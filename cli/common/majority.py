@@ -2,6 +2,8 @@
 
 from typing import TYPE_CHECKING
 
+from .output import say
+
 if TYPE_CHECKING:
     from ...actors.messages.describe_cluster import BrokerDescription, Described
 
@@ -16,7 +18,6 @@ def lost_since(description: "Described") -> str | None:
 def warn_if_lost(description: "Described") -> bool:
     """Print a sentence on standard error if the cluster has no majority. Return whether it has none."""
     from ...actors.clients.admin import no_majority
-    from .output import say
 
     if description.majority_lost_at >= 0:
         say(no_majority(f"since {lost_since(description)}"))
