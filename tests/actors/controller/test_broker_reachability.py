@@ -10,7 +10,7 @@ from barnabas.actors.controller.broker_reachability import BrokerReachability
 from barnabas.actors.events.controller import BrokerFencedEvent, BrokerUnfencedEvent
 from barnabas.actors.kernel import Incarnation, Millis
 from barnabas.actors.messages.brokers import BrokerHeartbeat
-from barnabas.simulation.network import HostileNetwork, NetworkRates
+from barnabas.simulation.network import HostileNetwork, NetworkRates, both_ways
 from support.worlds.cluster_world import NODES, Cluster
 
 
@@ -77,3 +77,19 @@ def test_a_leader_that_does_not_hear_is_replaced_in_time_and_comes_back_when_it_
     after = [event for event in cluster.told(BrokerUnfencedEvent) if getattr(event, "broker", 0) == int(leader[1:])]
     assert len(after) > len(came)
     cluster.produced(3)
+
+
+def test_an_isolated_follower_is_fenced_when_its_session_ends_and_it_alone_leaves_the_isr() -> None:
+    cluster = Cluster().begin()
+    cluster.run(1_000)
+    leader = cluster.leader()
+    [victim, *_] = [node for node in cluster.followers() if node != cluster.active()]
+    others = [node for node in NODES if node != victim]
+    cut(cluster, *both_ways([victim], others))
+    cluster.produce()
+    took = cluster.until(lambda: bool(cluster.told(BrokerFencedEvent)))
+    assert 3_000 - 250 <= took <= 3_000, "its last heartbeat was at most one interval before the cut"
+    [fenced] = cluster.told(BrokerFencedEvent)
+    assert fenced.cause == f"broker {victim[1:]} sent no heartbeat for 3000 ms"
+    cluster.until(lambda: bool(cluster.acked))
+    assert sorted(f"b{broker}" for broker in cluster.isr(leader)) == others

@@ -5,7 +5,6 @@ The first tests use plain sockets instead of nodes. `Stage` has a proxy for two 
 """
 
 import asyncio
-import re
 import socket
 import subprocess
 import sys
@@ -19,7 +18,7 @@ import msgspec
 import pytest
 
 from barnabas import Cluster
-from barnabas.actors.lateness import MAX_SLACK_MS
+from barnabas.actors.controller.broker_sessions import BrokerSessions
 from barnabas.cluster.config.link_ports import dialled, link_ports
 from barnabas.cluster.config.loading import ConfigError, parse
 from barnabas.cluster.directory.event_file import Tails
@@ -504,6 +503,8 @@ def test_through_a_proxy_a_death_is_noticed_without_a_timeout() -> None:
             producer.send("orders", b"after a death").result(20)
         fenced = f"broker {leader} was fenced: broker {leader}'s process has ended (connection refused)"
         assert fenced in causes(cluster)
+        cluster.restart(leader)
+        cluster.await_isr("orders")
 
 
 @many_descriptors
@@ -511,23 +512,25 @@ def test_through_a_proxy_an_isolation_is_noticed_by_its_silence(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    slacks, expired = set(), BrokerSessions.expired  # what a busy machine has added to the sessions
+
+    def noted(sessions, *arguments):
+        if brokers := expired(sessions, *arguments):
+            slacks.add(sessions.slack_ms)
+        return brokers
+
+    monkeypatch.setattr(BrokerSessions, "expired", noted)
     with Cluster(config=parse(IMPATIENT), isolation="thread") as cluster:
         cluster.create_topic("orders")
         with cluster.producer() as producer:
             producer.send("orders", b"before").result(20)
             leader = cluster.leader("orders", 0)
-            cluster.kill(leader)
-            producer.send("orders", b"after a death").result(20)
-            cluster.restart(leader)
-            cluster.await_isr("orders")
-            leader = cluster.leader("orders", 0)
             cluster.isolate(leader)
             producer.send("orders", b"after an isolation").result(20)
             cluster.heal(leader)
             cluster.await_isr("orders")
-            silent = rf"broker {leader} was fenced: broker {leader} sent no heartbeat for (\d+) ms"
-            silences = [int(found[1]) for cause in causes(cluster) if (found := re.fullmatch(silent, cause))]
-            assert silences and all(0 <= ms - 1000 <= MAX_SLACK_MS for ms in silences)  # a busy machine adds slack
+            silent = f"broker {leader} was fenced: broker {leader} sent no heartbeat for"
+            assert {f"{silent} {1000 + slack} ms" for slack in [*slacks]} & {*causes(cluster)}
         with cluster.consumer("orders") as consumer:
             assert [record.value for record in consumer.poll(10)][-1] == b"after an isolation"
         ways = LinkControl(cluster.formatted).ways()
