@@ -10,16 +10,14 @@ from msgspec.structs import astuple
 from barnabas.actors.access_refusals import AccessRefusals
 from barnabas.actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS, Identity
 from barnabas.bench.kafka_connection import BY_NAME
-from barnabas.simulation.swarm import Shape
 from barnabas.transport.kafka.entries.layouts import schema_of
 from barnabas.transport.kafka.messages.create_acls import AclCreation, CreateAclsRequest
 from barnabas.transport.kafka.messages.delete_acls import DeleteAclsFilter, DeleteAclsRequest
 from barnabas.transport.kafka.metadata_view import uuid_of
 from barnabas.transport.kafka.wire import Schema
 from support.kafka_client import batch
-from support.worlds.kafka_world import KafkaCluster, SimulatedKafkaClient
+from support.worlds.kafka_world import ONE_NODE, KafkaCluster, SimulatedKafkaClient
 
-ONE_NODE = Shape(controllers=1, brokers=1, replication=1, min_insync=1)
 WITH_AUTHORIZER = {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: "User:root"}
 
 VALUES = {

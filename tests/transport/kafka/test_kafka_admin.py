@@ -8,8 +8,7 @@ from typing import Any
 import pytest
 
 from barnabas import Cluster
-from barnabas.cluster.config import load, local
-from barnabas.cluster.config.shipped import CONFIGS
+from barnabas.simulation.swarm import Shape
 from barnabas.transport.kafka.messages import (
     alter_configs,
     alter_partition_reassignments,
@@ -22,28 +21,25 @@ from barnabas.transport.kafka.messages import (
     incremental_alter_configs,
     list_partition_reassignments,
 )
-from support.kafka_client import KafkaClient, batch
-from support.limits import many_descriptors
-from support.real_clusters import eventually
+from support.kafka_client import KafkaClient
+from support.worlds.kafka_world import KafkaCluster, batch
 
 NONE, OUT_OF_RANGE, UNKNOWN_TOPIC, INVALID_PARTITIONS, INVALID_CONFIG, INVALID_REQUEST = 0, 1, 3, 37, 40, 42
 TOPIC, BROKER, GROUP = 2, 4, 32
 DYNAMIC_TOPIC, DYNAMIC_BROKER, STATIC, DEFAULT = 1, 2, 4, 5
 
 
-@pytest.fixture(scope="module", params=["three-brokers", pytest.param("separate-controllers", marks=many_descriptors)])
-def cluster(request) -> Iterator[Cluster]:
+@pytest.fixture(scope="module", params=[True, False], ids=["three-brokers", "separate-controllers"])
+def cluster(request) -> KafkaCluster:
     """Requests go to broker 1. With separate controllers it must forward every change."""
-    config = local(3) if request.param == "three-brokers" else load(CONFIGS / f"{request.param}.toml")
-    with Cluster(config=config, isolation="thread") as running:
-        running.create_topic("admin", partitions=2)
-        running.await_isr("admin")
-        yield running
+    running = KafkaCluster(shape=Shape(combined=request.param)).started()
+    running.add_topic("admin", partitions=2)
+    return running
 
 
 @pytest.fixture
-def client(cluster: Cluster) -> Iterator[KafkaClient]:
-    with KafkaClient(cluster.kafka) as connected:
+def client(cluster: KafkaCluster) -> Iterator[KafkaClient]:
+    with cluster.connect("b1") as connected:
         yield connected
 
 
@@ -85,19 +81,6 @@ def test_configs_of_a_topic_have_values_sources_and_types(client: KafkaClient, v
         assert configs["retention.ms"].documentation
 
 
-def test_configs_of_a_broker_have_what_its_door_reads_from_the_cluster_file(
-    cluster: Cluster, client: KafkaClient
-) -> None:
-    configs = described(client, BROKER, "2")
-    assert configs["advertised.listeners"].value == f"PLAINTEXT://{cluster.kafka.split(',')[1]}"
-    create = configs["auto.create.topics.enable"]
-    assert (create.value, create.config_type, create.config_source, create.read_only) == ("true", 1, DEFAULT, True)
-    assert configs["broker.id"].value == "2"
-    assert configs["message.max.bytes"].value == "1048588"
-    some = described(client, BROKER, "1", ["max.connections", "num.partitions", "no.such.config"])
-    assert sorted(some) == ["max.connections", "num.partitions"]
-
-
 def test_what_has_no_configs_is_refused(client: KafkaClient) -> None:
     for kind, name, error in (
         (TOPIC, "nobody", UNKNOWN_TOPIC),
@@ -112,12 +95,12 @@ def test_what_has_no_configs_is_refused(client: KafkaClient) -> None:
 
 def test_configs_are_altered_one_by_one(client: KafkaClient) -> None:
     assert altered(client, TOPIC, "admin", ("retention.ms", 0, "1000000"), ("cleanup.policy", 2, "compact")) == NONE
-    assert eventually(lambda: described(client, TOPIC, "admin")["retention.ms"].value == "1000000")
+    assert described(client, TOPIC, "admin")["retention.ms"].value == "1000000"
     configs = described(client, TOPIC, "admin")
     assert configs["retention.ms"].config_source == DYNAMIC_TOPIC
     assert sorted(configs["cleanup.policy"].value.split(",")) == ["compact", "delete"]
     assert altered(client, TOPIC, "admin", ("retention.ms", 1, None), ("cleanup.policy", 1, None)) == NONE
-    assert eventually(lambda: described(client, TOPIC, "admin")["retention.ms"].config_source == DEFAULT)
+    assert described(client, TOPIC, "admin")["retention.ms"].config_source == DEFAULT
     assert altered(client, TOPIC, "admin", ("retention.ms", 0, "5"), only_asked=True) == NONE
     assert described(client, TOPIC, "admin")["retention.ms"].config_source == DEFAULT
     assert altered(client, TOPIC, "admin", ("retention.ms", 0, "soon")) == INVALID_CONFIG
@@ -131,7 +114,7 @@ def test_configs_are_altered_one_by_one(client: KafkaClient) -> None:
 def test_configs_of_brokers_are_altered_while_they_run_unless_the_file_has_them(client: KafkaClient) -> None:
     name = "follower.replication.throttled.rate"
     assert altered(client, BROKER, "1", (name, 0, "1000000000")) == NONE
-    assert eventually(lambda: described(client, BROKER, "1")[name].config_source == DYNAMIC_BROKER)
+    assert described(client, BROKER, "1")[name].config_source == DYNAMIC_BROKER
     assert altered(client, BROKER, "1", (name, 1, None)) == NONE
     assert altered(client, BROKER, "1", ("max.connections", 0, "5")) == INVALID_REQUEST
 
@@ -145,9 +128,9 @@ def test_the_older_way_to_alter_takes_back_what_is_not_named(client: KafkaClient
         return error
 
     assert alter(retention_ms="2000000", segment_ms="3000000") == NONE
-    assert eventually(lambda: described(client, TOPIC, "admin")["segment.ms"].value == "3000000")
+    assert described(client, TOPIC, "admin")["segment.ms"].value == "3000000"
     assert alter(retention_ms="2000001") == NONE
-    assert eventually(lambda: described(client, TOPIC, "admin")["retention.ms"].value == "2000001")
+    assert described(client, TOPIC, "admin")["retention.ms"].value == "2000001"
     assert described(client, TOPIC, "admin")["segment.ms"].config_source == DEFAULT
     assert alter() == NONE
 
@@ -201,7 +184,7 @@ def test_topics_are_described_piece_by_piece(client: KafkaClient) -> None:
     assert {"piece-a", "piece-b", "admin"} <= {topic.name for topic in every.topics}
 
 
-def test_preferred_leaders_are_elected(cluster: Cluster, client: KafkaClient) -> None:
+def test_preferred_leaders_are_elected(cluster: KafkaCluster, client: KafkaClient) -> None:
     wanted = [elect_leaders.TopicPartitions("admin", [0, 1]), elect_leaders.TopicPartitions("nobody", [0])]
     for version in range(3):
         answer = client.ask(elect_leaders.ElectLeadersRequest(0, wanted), version)
@@ -217,7 +200,7 @@ def test_preferred_leaders_are_elected(cluster: Cluster, client: KafkaClient) ->
     assert not any(topic.partition_result for topic in everywhere.replica_election_results)
 
 
-def test_replicas_are_moved_and_moves_are_listed(client: KafkaClient) -> None:
+def test_replicas_are_moved_and_moves_are_listed(cluster: KafkaCluster, client: KafkaClient) -> None:
     client.create("moves")
     before = client.metadata("moves").partitions[0].replica_nodes
     target = before[:-1]
@@ -233,7 +216,8 @@ def test_replicas_are_moved_and_moves_are_listed(client: KafkaClient) -> None:
     assert move("moves", None) == 85, "there is no move to cancel"
     assert move("moves", [9]) == 39
     assert move("moves", target) == NONE
-    assert eventually(lambda: client.metadata("moves").partitions[0].replica_nodes == target)
+    cluster.run(100)
+    assert client.metadata("moves").partitions[0].replica_nodes == target
     listed = client.ask(list_partition_reassignments.ListPartitionReassignmentsRequest(topics=None))
     assert (listed.error_code, listed.error_message) == (NONE, None)
     assert "moves" not in [topic.name for topic in listed.topics]
@@ -243,11 +227,11 @@ def test_replicas_are_moved_and_moves_are_listed(client: KafkaClient) -> None:
 
 
 @pytest.mark.parametrize("version", range(3))
-def test_records_are_deleted_up_to_an_offset(cluster: Cluster, client: KafkaClient, version: int) -> None:
+def test_records_are_deleted_up_to_an_offset(cluster: KafkaCluster, client: KafkaClient, version: int) -> None:
     name = f"deleted{version}"
-    cluster.create_topic(name, partitions=1)
-    leader = cluster.leader(name, 0)
-    with KafkaClient(cluster.kafka.split(",")[leader - 1]) as leading:
+    cluster.add_topic(name)
+    leader = client.metadata(name).partitions[0].leader_id
+    with cluster.connect(f"b{leader}") as leading:
         for _ in range(3):
             assert leading.produce(name, batch(b"a", b"b")).error_code == NONE
 
@@ -266,30 +250,55 @@ def test_records_are_deleted_up_to_an_offset(cluster: Cluster, client: KafkaClie
 
 
 @pytest.mark.parametrize("version", range(1, 5))
-def test_the_size_of_each_log_is_told(cluster: Cluster, client: KafkaClient, version: int) -> None:
-    leader = cluster.leader("admin", 0)
-    with KafkaClient(cluster.kafka.split(",")[leader - 1]) as leading:
+def test_the_size_of_each_log_is_told(cluster: KafkaCluster, client: KafkaClient, version: int) -> None:
+    leader = client.metadata("admin").partitions[0].leader_id
+    with cluster.connect(f"b{leader}") as leading:
         assert leading.produce("admin", batch(bytes(1000))).error_code == NONE
+    cluster.run(10)
     wanted = [
         describe_log_dirs.DescribableLogDirTopic("admin", [0, 1]),
         describe_log_dirs.DescribableLogDirTopic("no", [0]),
     ]
     [found] = client.ask(describe_log_dirs.DescribeLogDirsRequest(wanted), version).results
-    assert (found.error_code, found.log_dir) == (NONE, str(cluster.directory / "node-1"))
+    assert found.error_code == NONE
     [topic] = found.topics
     assert topic.name == "admin"
     assert [place.partition_index for place in topic.partitions] == [0, 1]
-    assert eventually(
-        lambda: (
-            client.ask(describe_log_dirs.DescribeLogDirsRequest(wanted), version)
-            .results[0]
-            .topics[0]
-            .partitions[0]
-            .partition_size
-            > 1000
-        )
-    )
-    if version >= 4:
-        assert found.total_bytes > found.usable_bytes > 0
+    assert topic.partitions[0].partition_size > 1000
     everything = client.ask(describe_log_dirs.DescribeLogDirsRequest(None), version).results[0].topics
     assert "admin" in [topic.name for topic in everything]
+
+
+# --- What only a real node knows
+
+
+@pytest.fixture(scope="module")
+def real() -> Iterator[Cluster]:
+    with Cluster(brokers=2, isolation="thread") as running:
+        yield running
+
+
+@pytest.fixture
+def real_client(real: Cluster) -> Iterator[KafkaClient]:
+    with KafkaClient(real.kafka) as connected:
+        yield connected
+
+
+def test_configs_of_a_broker_have_what_its_listener_reads_from_the_cluster_file(
+    real: Cluster, real_client: KafkaClient
+) -> None:
+    configs = described(real_client, BROKER, "2")
+    assert configs["advertised.listeners"].value == f"PLAINTEXT://{real.kafka.split(',')[1]}"
+    create = configs["auto.create.topics.enable"]
+    assert (create.value, create.config_type, create.config_source, create.read_only) == ("true", 1, DEFAULT, True)
+    assert configs["broker.id"].value == "2"
+    assert configs["message.max.bytes"].value == "1048588"
+    some = described(real_client, BROKER, "1", ["max.connections", "num.partitions", "no.such.config"])
+    assert sorted(some) == ["max.connections", "num.partitions"]
+
+
+def test_a_broker_names_its_directory_and_the_room_on_its_disk(real: Cluster, real_client: KafkaClient) -> None:
+    for version in range(1, 5):
+        [found] = real_client.ask(describe_log_dirs.DescribeLogDirsRequest(None), version).results
+        assert (found.error_code, found.log_dir) == (NONE, str(real.directory / "node-1"))
+    assert found.total_bytes > found.usable_bytes > 0

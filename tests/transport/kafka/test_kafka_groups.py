@@ -1,4 +1,4 @@
-"""Groups at the Kafka listener: translation of Kafka's requests for the coordinator, and of its answers."""
+"""Groups at a simulated broker: translation of Kafka's requests for the coordinator, and of its answers."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from barnabas import Cluster
 from barnabas.transport.kafka.messages import (
     consumer_group_describe,
     consumer_group_heartbeat,
@@ -24,6 +23,7 @@ from barnabas.transport.kafka.messages import (
     sync_group,
 )
 from support.kafka_client import KafkaClient
+from support.worlds.kafka_world import HOST, ONE_NODE, KafkaCluster
 
 NONE, UNKNOWN_TOPIC, ILLEGAL_GENERATION, UNKNOWN_MEMBER, REBALANCING, INVALID_REQUEST, NON_EMPTY, NOT_FOUND = (
     0,
@@ -35,21 +35,21 @@ NONE, UNKNOWN_TOPIC, ILLEGAL_GENERATION, UNKNOWN_MEMBER, REBALANCING, INVALID_RE
     68,
     69,
 )
-RETRIED = {14, 15, 16}
 
 
 @pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with Cluster(brokers=1, isolation="thread") as running:
-        running.create_topic("read", partitions=3)
-        with KafkaClient(running.kafka) as client:
-            coordinator(client, "any")  # creates the topic for the state of groups
-        yield running
+def cluster() -> KafkaCluster:
+    running = KafkaCluster(shape=ONE_NODE).started()
+    running.add_topic("read", partitions=3)
+    with running.connect("b1") as client:
+        coordinator(client, "any")  # creates the topic for the state of groups
+    running.run(100)
+    return running
 
 
 @pytest.fixture
-def client(cluster: Cluster) -> Iterator[KafkaClient]:
-    with KafkaClient(cluster.kafka) as connected:
+def client(cluster: KafkaCluster) -> Iterator[KafkaClient]:
+    with cluster.connect("b1") as connected:
         yield connected
 
 
@@ -59,13 +59,7 @@ def topic(client: KafkaClient) -> metadata.MetadataResponseTopic:
 
 
 def coordinator(client: KafkaClient, group: str) -> find_coordinator.Coordinator:
-    """Return the coordinator of a group when it has loaded its groups."""
-    while True:
-        [found] = client.ask(find_coordinator.FindCoordinatorRequest(coordinator_keys=[group])).coordinators
-        listed = client.ask(list_groups.ListGroupsRequest())
-        if found.error_code not in RETRIED and listed.error_code not in RETRIED:
-            assert isinstance(found, find_coordinator.Coordinator)
-            return found
+    return client.ask(find_coordinator.FindCoordinatorRequest(coordinator_keys=[group])).coordinators[0]
 
 
 def beat(
@@ -117,11 +111,11 @@ def committed(
 
 
 @pytest.mark.parametrize("version", range(6))
-def test_a_coordinator_is_found_in_every_version(cluster: Cluster, client: KafkaClient, version: int) -> None:
+def test_a_coordinator_is_found_in_every_version(client: KafkaClient, version: int) -> None:
     request = find_coordinator.FindCoordinatorRequest("g", coordinator_keys=["g", "h"])
     answer = client.ask(request, version)
     for found in answer.coordinators if version >= 4 else [answer]:
-        assert (found.error_code, found.node_id, f"{found.host}:{found.port}") == (NONE, 1, cluster.kafka)
+        assert (found.error_code, found.node_id, f"{found.host}:{found.port}") == (NONE, 1, "b1:9092")
     if version >= 4:
         assert [found.key for found in answer.coordinators] == ["g", "h"]
 
@@ -197,7 +191,7 @@ def test_offsets_are_deleted(client: KafkaClient) -> None:
 
 
 def test_groups_are_listed_described_and_deleted(
-    cluster: Cluster, client: KafkaClient, topic: metadata.MetadataResponseTopic
+    cluster: KafkaCluster, client: KafkaClient, topic: metadata.MetadataResponseTopic
 ) -> None:
     joined = join(client, "living", "me")
     commit(client, "empty", 1)
@@ -214,7 +208,7 @@ def test_groups_are_listed_described_and_deleted(
     living, empty, nobody = client.ask(consumer_group_describe.ConsumerGroupDescribeRequest(ids)).groups
     assert (living.group_state, living.group_epoch, living.assignor_name) == ("Stable", joined.member_epoch, "uniform")
     [member] = living.members
-    assert (member.member_id, member.client_id, member.client_host) == ("me", "test", "/127.0.0.1")
+    assert (member.member_id, member.client_id, member.client_host) == ("me", "test", f"/{HOST}")
     assert member.subscribed_topic_names == ["read"]
     [assigned] = member.assignment.topic_partitions
     assert (assigned.topic_id, assigned.topic_name, assigned.partitions) == (topic.topic_id, "read", [0, 1, 2])
@@ -317,11 +311,11 @@ def test_who_is_no_member_cannot_leave_and_hears_it_at_the_right_place(client: K
     ]
 
 
-def test_two_members_share_and_the_first_one_leads(cluster: Cluster, client: KafkaClient) -> None:
+def test_two_members_share_and_the_first_one_leads(cluster: KafkaCluster, client: KafkaClient) -> None:
     """Each member has its own connection, as real clients do, because a join waits for the other member."""
     first = classic(client, "pair")
     share(client, "pair", first, **{first.member_id: b"all"})
-    with KafkaClient(cluster.kafka) as other:
+    with cluster.connect("b1") as other:
         unknown = other.ask(
             join_group.JoinGroupRequest(
                 "pair",
@@ -341,8 +335,7 @@ def test_two_members_share_and_the_first_one_leads(cluster: Cluster, client: Kaf
             protocols=[join_group.JoinGroupRequestProtocol("range", b"second")],
         )
         waiting = other.tell(request)
-        while beats(client, "pair", first.member_id, first.generation_id) == NONE:
-            pass
+        cluster.run(1)
         assert beats(client, "pair", first.member_id, first.generation_id) == REBALANCING
         leader = classic(client, "pair", first.member_id)
         follower = other.hear(waiting)
@@ -359,14 +352,14 @@ def test_two_members_share_and_the_first_one_leads(cluster: Cluster, client: Kaf
         [group] = client.ask(describe_groups.DescribeGroupsRequest(["pair"])).groups
         assert (group.group_state, group.protocol_type, group.protocol_data) == ("Stable", "consumer", "range")
         assert {member.member_id: member.member_assignment for member in group.members} == parts
-        assert {member.client_host for member in group.members} == {"/127.0.0.1"}
+        assert {member.client_host for member in group.members} == {f"/{HOST}"}
 
 
-def test_a_static_member_keeps_its_place(cluster: Cluster, client: KafkaClient) -> None:
+def test_a_static_member_keeps_its_place(cluster: KafkaCluster, client: KafkaClient) -> None:
     """KIP-345: the member returns without an id, and gets its old assignment without a rebalance."""
     first = classic(client, "static", group_instance_id="one")
     share(client, "static", first, **{first.member_id: b"everything"})
-    with KafkaClient(cluster.kafka) as again:
+    with cluster.connect("b1") as again:
         back = classic(again, "static", group_instance_id="one")
         assert (back.error_code, back.generation_id) == (NONE, first.generation_id)
         assert back.member_id != first.member_id

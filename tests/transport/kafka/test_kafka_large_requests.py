@@ -19,8 +19,8 @@ from barnabas.transport.kafka.metadata_view import uuid_of
 from barnabas.transport.kafka.supported_apis import SERVED
 from barnabas.transport.kafka.wire import Schema
 from support.kafka_client import error_codes
-from support.worlds.acl_world import ONE_NODE, AclCluster
-from support.worlds.kafka_world import KafkaCluster
+from support.worlds.acl_world import AclCluster
+from support.worlds.kafka_world import ONE_NODE, KafkaCluster
 
 pytestmark = pytest.mark.long
 
@@ -149,8 +149,7 @@ def results_of(cluster, connect):
 def without_acls():
     cluster = KafkaCluster(shape=ONE_NODE)
     cluster.machines.snapshot_records = SNAPSHOT_RECORDS
-    cluster.machines.start()
-    cluster.until(lambda: cluster.listener("b1").serving)
+    cluster.started()
     return results_of(cluster, lambda: cluster.connect("b1"))
 
 

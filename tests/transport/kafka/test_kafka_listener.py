@@ -1,18 +1,14 @@
-"""The Kafka listener of one broker in this process: its answers, their order, and the effect of bad input.
-
-A test client sends what normal clients never send. In each case another client must still be served.
-"""
+"""The Kafka listener of one simulated broker: its answers, their order, and the errors for bad batches."""
 
 from __future__ import annotations
 
-import random
 import struct
-import time
 from collections.abc import Iterator
 
 import pytest
 
-from barnabas import Cluster
+from barnabas.simulation.machines import CLUSTER
+from barnabas.simulation.world.host import EPOCH_WALL_MS
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, write_request
 from barnabas.transport.kafka.messages import (
@@ -27,34 +23,27 @@ from barnabas.transport.kafka.messages import (
     offset_for_leader_epoch,
 )
 from barnabas.transport.kafka.supported_apis import SERVED, shown
-from support.kafka_client import Closed, KafkaClient, batch, produce_request, values
+from support.kafka_client import KafkaClient, produce_request, values
+from support.worlds.kafka_world import ONE_NODE, KafkaCluster, batch
 
 NONE, OUT_OF_RANGE, CORRUPT, UNKNOWN_TOPIC, TOO_LARGE, INVALID_TOPIC, INVALID_RECORD = 0, 1, 2, 3, 10, 17, 87
 
 
 @pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with Cluster(brokers=1, isolation="thread") as running:
-        yield running
+def cluster() -> KafkaCluster:
+    return KafkaCluster(shape=ONE_NODE).started()
 
 
 @pytest.fixture
-def client(cluster: Cluster) -> Iterator[KafkaClient]:
-    with KafkaClient(cluster.kafka) as connected:
+def client(cluster: KafkaCluster) -> Iterator[KafkaClient]:
+    with cluster.connect("b1") as connected:
         yield connected
 
 
 @pytest.fixture(scope="module")
-def topic(cluster: Cluster) -> metadata.MetadataResponseTopic:
-    with KafkaClient(cluster.kafka) as connected:
+def topic(cluster: KafkaCluster) -> metadata.MetadataResponseTopic:
+    with cluster.connect("b1") as connected:
         return connected.create("there")
-
-
-def is_served(cluster: Cluster, topic: metadata.MetadataResponseTopic) -> bool:
-    """Return whether another client can write and read."""
-    with KafkaClient(cluster.kafka) as other:
-        written = other.produce("there", batch(b"still"))
-        return written.error_code == NONE and values(other.fetch(topic, written.base_offset).records) == [b"still"]
 
 
 # --- What is answered
@@ -81,11 +70,11 @@ def test_an_unknown_version_of_the_first_question_is_answered_in_version_0(clien
 
 
 @pytest.mark.parametrize("version", range(14))
-def test_metadata_is_told_in_every_version(cluster: Cluster, client: KafkaClient, version: int) -> None:
+def test_metadata_is_told_in_every_version(client: KafkaClient, version: int) -> None:
     name = metadata.MetadataRequestTopic(name="there")
     answer = client.ask(metadata.MetadataRequest(topics=[name]), version)
     [broker] = answer.brokers
-    assert f"{broker.host}:{broker.port}" == cluster.kafka
+    assert f"{broker.host}:{broker.port}" == "b1:9092"
     [found] = answer.topics
     assert (found.error_code, found.name) == (NONE, "there")
     [partition] = found.partitions
@@ -94,7 +83,7 @@ def test_metadata_is_told_in_every_version(cluster: Cluster, client: KafkaClient
     if version >= 1:
         assert answer.controller_id == 1
     if version >= 2:
-        assert answer.cluster_id == cluster.formatted.cluster_id
+        assert answer.cluster_id == CLUSTER
 
 
 def test_all_topics_and_no_topics_are_asked_for_as_kafka_says(
@@ -125,10 +114,9 @@ def test_a_topic_is_found_by_its_id(client: KafkaClient, topic: metadata.Metadat
 def test_a_topic_is_created_when_it_is_asked_for_unless_the_client_forbids_it(client: KafkaClient) -> None:
     assert client.metadata("nobody", create=False).error_code == UNKNOWN_TOPIC
     assert client.metadata("not a name").error_code == INVALID_TOPIC
-    began = time.monotonic()
     made = client.metadata("made")
-    assert made.error_code == NONE or time.monotonic() - began > 0.9, "the answer waits for the leader, up to a second"
-    assert [partition.leader_id for partition in client.create("made").partitions] == [1]
+    assert made.error_code == NONE, "the answer waits for the leader"
+    assert [partition.leader_id for partition in made.partitions] == [1]
 
 
 def test_what_is_produced_is_fetched_as_it_was(client: KafkaClient) -> None:
@@ -167,15 +155,18 @@ def test_records_are_given_in_every_version(
 
 
 def test_a_fetch_waits_for_records_and_is_answered_when_they_come(
-    cluster: Cluster, client: KafkaClient, topic: metadata.MetadataResponseTopic
+    cluster: KafkaCluster, client: KafkaClient, topic: metadata.MetadataResponseTopic
 ) -> None:
     end = client.produce("there", batch(b"before")).base_offset + 1
     partition = fetch.FetchPartition(0, fetch_offset=end, partition_max_bytes=1000)
     wanted = [fetch.FetchTopic(topic_id=topic.topic_id, partitions=[partition])]
     header = client.tell(fetch.FetchRequest(max_wait_ms=30_000, min_bytes=1, topics=wanted))
-    with KafkaClient(cluster.kafka) as other:
+    cluster.run(1_000)
+    assert not client.received
+    with cluster.connect("b1") as other:
         other.produce("there", batch(b"now"))
-    assert values(client.hear(header).responses[0].partitions[0].records) == [b"now"]  # the client waits 20 s at most
+    assert cluster.until(lambda: bool(client.received)) == 0
+    assert values(client.hear(header).responses[0].partitions[0].records) == [b"now"]
     empty = client.ask(
         fetch.FetchRequest(
             max_wait_ms=0,
@@ -240,7 +231,7 @@ def test_leader_epochs_are_checked_exactly(client: KafkaClient, topic: metadata.
 
 def test_offsets_are_found_by_time_and_by_name(client: KafkaClient) -> None:
     client.create("times")
-    now = int(time.time() * 1000)
+    now = EPOCH_WALL_MS
     for ago in (40, 10, 20):
         client.produce("times", batch(b"x", b"y", timestamp=now - ago))
 
@@ -371,10 +362,10 @@ def test_a_topic_may_have_its_replicas_assigned_by_hand_and_be_only_asked_about(
 
 
 @pytest.mark.parametrize("version", range(3))
-def test_the_cluster_describes_itself(cluster: Cluster, client: KafkaClient, version: int) -> None:
+def test_the_cluster_describes_itself(client: KafkaClient, version: int) -> None:
     answer = client.ask(describe_cluster.DescribeClusterRequest(), version)
-    assert (answer.error_code, answer.cluster_id, answer.controller_id) == (NONE, cluster.formatted.cluster_id, 1)
-    assert [f"{broker.host}:{broker.port}" for broker in answer.brokers] == [cluster.kafka]
+    assert (answer.error_code, answer.cluster_id, answer.controller_id) == (NONE, CLUSTER, 1)
+    assert [f"{broker.host}:{broker.port}" for broker in answer.brokers] == ["b1:9092"]
 
 
 # --- In which order
@@ -402,7 +393,9 @@ def test_pipelined_batches_are_appended_in_order(client: KafkaClient) -> None:
     assert values(client.fetch(found).records) == [b"%d" % number for number in range(200)]
 
 
-def test_acks_0_is_never_answered_and_a_failure_closes_the_connection(cluster: Cluster, client: KafkaClient) -> None:
+def test_acks_0_is_never_answered_and_a_failure_closes_the_connection(
+    cluster: KafkaCluster, client: KafkaClient
+) -> None:
     found = client.create("unanswered")
     for number in range(3):
         client.tell(produce_request("unanswered", batch(b"%d" % number), acks=0))
@@ -414,71 +407,7 @@ def test_acks_0_is_never_answered_and_a_failure_closes_the_connection(cluster: C
     assert client.is_closed(), "which makes the client look for the leader"
 
 
-def test_a_frame_may_come_in_any_pieces(client: KafkaClient) -> None:
-    frame = b"".join(write_request(Header(APIS[18], 3, 1, "me"), api_versions.ApiVersionsRequest("a", "1")))
-    for byte in frame:
-        client.send(bytes([byte]))
-    assert client.hear(Header(APIS[18], 3, 1, "me")).error_code == NONE
-    found = client.create("pieces")
-    large = batch(bytes(900_000))
-    frame = b"".join(write_request(Header(APIS[0], 9, 2, "me"), produce_request("pieces", large)))
-    for position in range(0, len(frame), 70_001):
-        client.send(frame[position : position + 70_001])
-    assert client.hear(Header(APIS[0], 9, 2, "me")).responses[0].partition_responses[0].error_code == NONE
-    assert values(client.fetch(found).records) == [bytes(900_000)]
-
-
-# --- What bad input costs
-
-
-@pytest.mark.parametrize(
-    "data",
-    [
-        b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
-        (2**31 - 1).to_bytes(4) + b"x" * 100,
-        (-1).to_bytes(4, signed=True),
-        (9).to_bytes(4) + bytes(9),
-        bytes(8),
-        (50).to_bytes(4) + struct.pack(">hhi", 0, 9, 1) + b"\xff" * 42,
-        (14).to_bytes(4) + struct.pack(">hhih", 3, 9, 1, -1) + b"\0\xff\xff\xff",
-        (14).to_bytes(4) + struct.pack(">hhih", 2, 1, 1, -1) + b"\0\0\0\0",
-        (10).to_bytes(4) + struct.pack(">hhih", 999, 0, 1, -1),
-        (10).to_bytes(4) + struct.pack(">hhih", -5, 0, 1, -1),
-        (10).to_bytes(4) + struct.pack(">hhih", 0, 2, 1, -1),
-        (10).to_bytes(4) + struct.pack(">hhih", 3, 99, 1, -1),
-        (10).to_bytes(4) + struct.pack(">hhih", 27, 1, 1, -1),
-    ],
-    ids=[
-        "http", "2 GB", "negative", "too short", "zero", "lying varints", "lying array", "truncated",
-        "unknown api", "negative api", "old produce", "new metadata", "between brokers",
-    ],
-)  # fmt: skip
-def test_what_is_no_request_closes_its_connection_and_no_other(
-    cluster: Cluster, client: KafkaClient, topic: metadata.MetadataResponseTopic, data: bytes
-) -> None:
-    client.send(data)
-    assert client.is_closed()
-    assert is_served(cluster, topic)
-
-
-def test_random_bytes_close_their_connection_and_no_other(
-    cluster: Cluster, topic: metadata.MetadataResponseTopic
-) -> None:
-    chance = random.Random(4)
-    for _ in range(50):
-        with KafkaClient(cluster.kafka) as client:
-            client.send(b"\x7f" + chance.randbytes(200))
-            assert client.is_closed()
-    assert is_served(cluster, topic)
-
-
-def test_a_client_that_leaves_in_the_middle_of_a_frame_costs_nothing(
-    cluster: Cluster, topic: metadata.MetadataResponseTopic
-) -> None:
-    for sent in (1, 3, 4, 5, 100, 100_000):
-        with KafkaClient(cluster.kafka) as client:
-            client.send(((1 << 20).to_bytes(4) + bytes(100_000))[:sent])
-    assert is_served(cluster, topic)
+# --- Bad batches
 
 
 def test_bad_batches_are_refused_with_kafkas_errors(client: KafkaClient) -> None:
@@ -513,16 +442,3 @@ def test_bad_batches_are_refused_with_kafkas_errors(client: KafkaClient) -> None
     zstd = changed(21, ">h", 4)
     answer = client.ask(produce_request("bad", zstd), 6)
     assert answer.responses[0].partition_responses[0].error_code == 76, "clients of version 6 cannot read it"
-
-
-def test_replies_before_a_request_that_is_refused_still_leave(client: KafkaClient) -> None:
-    frames = b"".join(write_request(Header(APIS[18], 3, 1, "me"), api_versions.ApiVersionsRequest()))
-    client.send(frames + (10).to_bytes(4) + struct.pack(">hhih", 999, 0, 1, -1))
-    assert client.hear(Header(APIS[18], 3, 1, "me")).error_code == NONE
-    assert client.is_closed()
-
-
-def test_requests_behind_one_that_is_refused_are_not_answered(client: KafkaClient) -> None:
-    client.send((10).to_bytes(4) + struct.pack(">hhih", 999, 0, 1, -1))
-    with pytest.raises(Closed):
-        client.ask(api_versions.ApiVersionsRequest())

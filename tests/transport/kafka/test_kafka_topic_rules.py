@@ -2,34 +2,31 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 
 import pytest
 from msgspec.structs import replace
 
-from barnabas import Cluster
 from barnabas.actors.broker import writes
+from barnabas.actors.clients.commands import SendRecords
 from barnabas.actors.errors import ErrorCode
-from barnabas.client.errors import BarnabasError
-from barnabas.cluster.config import parse
 from barnabas.storage.records.batch import HEADER_SIZE, Record, decode_batch, encode_batch, parse_header, rebuild
 from barnabas.storage.records.compression import COMPRESSIONS, GZIP
 from barnabas.transport.kafka.messages import alter_configs, delete_topics, describe_configs, incremental_alter_configs
-from support.kafka_client import KafkaClient, batch, values
+from support.kafka_client import KafkaClient, values
+from support.worlds.kafka_world import ONE_NODE, KafkaCluster, batch
 
 YEAR_3000 = 32_503_680_000_000
 
 
 @pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with Cluster(brokers=1, isolation="thread") as made:
-        yield made
+def cluster() -> KafkaCluster:
+    return KafkaCluster(shape=ONE_NODE).started()
 
 
 @pytest.fixture
-def client(cluster: Cluster) -> Iterator[KafkaClient]:
-    with KafkaClient(cluster.kafka) as made:
+def client(cluster: KafkaCluster) -> Iterator[KafkaClient]:
+    with cluster.connect("b1") as made:
         yield made
 
 
@@ -49,10 +46,9 @@ def delete(client: KafkaClient, *names: str) -> list[int]:
     ],
 )
 def test_a_refusal_names_its_records(
-    cluster: Cluster, client: KafkaClient, name: str, value: str, bad: Record, error: ErrorCode
+    cluster: KafkaCluster, client: KafkaClient, name: str, value: str, bad: Record, error: ErrorCode
 ) -> None:
-    cluster.create_topic(name, configs={name: value})
-    client.create(name)
+    cluster.add_topic(name, configs={name: value})
     good = Record(b"k", bytes(13))
     answer = client.produce(name, encode_batch([good, bad, good, bad], compression=GZIP))
     assert (answer.error_code, [each.batch_index for each in answer.record_errors]) == (error, [1, 3])
@@ -74,15 +70,16 @@ def test_the_leader_corrects_a_max_timestamp_that_the_producer_left_unset(client
     assert bytes(client.fetch(topic).records)[16:] == data[16:]
 
 
-def test_producers_learn_the_append_time_that_consumers_read(cluster: Cluster, client: KafkaClient) -> None:
-    cluster.create_topic("appended", configs={"message.timestamp.type": "LogAppendTime"})
-    topic, began = client.create("appended"), int(time.time() * 1000)
+def test_producers_learn_the_append_time_that_consumers_read(cluster: KafkaCluster, client: KafkaClient) -> None:
+    cluster.add_topic("appended", configs={"message.timestamp.type": "LogAppendTime"})
+    topic, began = client.create("appended"), cluster.world.times(cluster.world.hosts["b1"])[1]
     told = client.produce("appended", batch(b"x", b"y", timestamp=YEAR_3000, compression=GZIP)).log_append_time_ms
-    assert began <= told < YEAR_3000
+    assert began <= told <= began + 1
     assert [record.timestamp for record in decode_batch(client.fetch(topic).records)] == [told, told]
-    with cluster.producer() as producer:
-        native = producer.send("appended", b"z", timestamp=5).result(60).timestamp
-    assert told <= native == decode_batch(client.fetch(topic, 2).records)[0].timestamp
+    cluster.world.start("p")
+    cluster.world.tell("p", "producer", SendRecords("appended", [Record(None, b"z", (), 5)], ["z"], 0))
+    cluster.until(lambda: "z" in cluster.acked)
+    assert told <= cluster.append_times["z"] == decode_batch(client.fetch(topic, 2).records)[0].timestamp
 
 
 def test_a_broker_with_too_many_waiting_batches_lets_clients_repeat(
@@ -108,12 +105,10 @@ def test_five_batches_in_flight_keep_their_order_when_the_topic_appears(client: 
     assert values(client.fetch(topic).records) == [b"%d" % n for n in range(first_open, 12)]
 
 
-def test_a_refused_topic_is_not_created_automatically(cluster: Cluster, client: KafkaClient) -> None:
-    with pytest.raises(BarnabasError, match="no tiered storage"):
-        cluster.create_topic("tiered", configs={"remote.storage.enable": "true"})
-    while (error := client.metadata("tiered").error_code) == ErrorCode.LEADER_NOT_AVAILABLE:
-        pass  # the controller has not answered yet
-    assert error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+def test_a_refused_topic_is_not_created_automatically(cluster: KafkaCluster, client: KafkaClient) -> None:
+    with pytest.raises(AssertionError, match="no tiered storage"):
+        cluster.add_topic("tiered", configs={"remote.storage.enable": "true"})
+    assert client.metadata("tiered").error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
 @pytest.mark.parametrize("incremental", [False, True])
@@ -134,18 +129,17 @@ def test_a_validation_or_a_resource_that_is_named_twice_changes_nothing(client: 
     assert alter("True") == ([ErrorCode.NONE], "true")
 
 
-def test_many_topics_are_deleted_in_one_decision(cluster: Cluster, client: KafkaClient) -> None:
+def test_many_topics_are_deleted_in_one_decision(cluster: KafkaCluster, client: KafkaClient) -> None:
     names = [client.create(f"many-{number}").name for number in range(8)]
-    with cluster.admin() as admin:
-        before = admin.describe_cluster().offset
-        assert delete(client, "missing", *names) == [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] + [ErrorCode.NONE] * 8
-        assert admin.describe_cluster().offset - before < 2 * len(names), "each decision writes its answer too"
+    view = cluster.listener("b1").core.state.view
+    before = view.image.end
+    assert delete(client, "missing", *names) == [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] + [ErrorCode.NONE] * 8
+    assert len(names) <= view.image.end - before < 2 * len(names), "each decision writes its answer too"
     assert all(client.metadata(name, create=False).error_code for name in names)
 
 
 def test_topics_are_deleted_at_a_broker_without_a_controller() -> None:
-    config = parse("[[node]]\nid = 1\nactors = ['controller']\n[[node]]\nid = 2\nactors = ['broker']\n")
-    with Cluster(config=config, isolation="thread") as cluster, KafkaClient(cluster.kafka) as client:
+    with KafkaCluster(shape=replace(ONE_NODE, combined=False)).started().connect("b1") as client:
         topics = [delete_topics.DeleteTopicState(client.create(name).name) for name in ("first", "second")]
         answer = client.ask(delete_topics.DeleteTopicsRequest(topics=topics, timeout_ms=5_000))
         assert [result.error_code for result in answer.responses] == [ErrorCode.NONE] * 2

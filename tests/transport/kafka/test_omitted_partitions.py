@@ -9,8 +9,7 @@ from barnabas.actors.messages.envelope import Partition
 from barnabas.transport.kafka.messages import fetch
 from barnabas.transport.kafka.omitted_partitions import OmittedPartitions
 from support.kafka_client import batch, values
-from support.worlds.acl_world import ONE_NODE
-from support.worlds.kafka_world import KafkaCluster
+from support.worlds.kafka_world import ONE_NODE, KafkaCluster
 
 BUSY, EMPTY = (ConsumePartition(Partition("t", index), -1, 0, 1000) for index in range(2))
 
@@ -33,9 +32,7 @@ def test_a_fetch_for_all_partitions_waits_as_usual():
 
 @pytest.mark.parametrize(("min_bytes", "max_wait_ms", "early"), [(1, 10_000, True), (2, 300, False)])
 def test_a_client_gets_an_early_response_unless_it_wants_large_ones(min_bytes, max_wait_ms, early):
-    cluster = KafkaCluster(shape=ONE_NODE)
-    cluster.machines.start()
-    cluster.until(lambda: cluster.listener("b1").serving)
+    cluster = KafkaCluster(shape=ONE_NODE).started()
     with cluster.connect("b1") as client:
         busy, empty = client.create("busy"), client.create("empty")
         client.produce("busy", batch(b"one", timestamp=1))
