@@ -66,7 +66,7 @@ class KafkaConnection:
         data = bytearray()
         while len(data) < size:
             try:
-                piece = self.socket.recv(size - len(data))
+                piece = self.socket.recv(min(size - len(data), 1 << 16))  # Python allocates all that is asked for
             except ConnectionError:
                 piece = b""
             if not piece:
