@@ -24,12 +24,15 @@ from support.real_clusters import eventually
 def alive():
     """Turn the collector off. Returns a function that lists the parts of connections that were made since."""
     gc.collect()
-    gc.freeze()
     gc.disable()
     kinds = (Connection, Login, TlsStream, HttpConnection)
-    yield lambda: [type(each) for each in gc.get_objects() if issubclass(type(each), kinds)]
+
+    def parts():
+        return [each for each in gc.get_objects() if issubclass(type(each), kinds)]
+
+    earlier = parts()
+    yield lambda: [type(each) for each in parts() if each not in earlier]
     gc.enable()
-    gc.unfreeze()
 
 
 @pytest.mark.parametrize("tls", [False, True])
@@ -47,7 +50,7 @@ def test_a_connection_of_a_kafka_client(tmp_path, alive, tls, password):
         if tls:
             with place.client() as client, pytest.raises(ssl.SSLError):
                 over_tls(client, Authority(tmp_path, "other").client_context())
-        eventually(lambda: not alive())
+        assert eventually(lambda: not alive())
 
 
 @pytest.mark.parametrize("tls", [False, True])
@@ -71,7 +74,7 @@ def test_a_connection_to_the_registry_or_the_metrics(tmp_path, alive, tls, sent)
             writer.close()
             with suppress(OSError):
                 await writer.wait_closed()
-            await asyncio.to_thread(eventually, lambda: not alive())
+            assert await asyncio.to_thread(eventually, lambda: not alive())
         finally:
             server.close()
 
