@@ -110,6 +110,7 @@ class Authority:
 
 def client_context(ca: str, own: Issued | None = None) -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=ca)
+    context.set_ecdh_curve("prime256v1")  # some builds of OpenSSL need five times as long for the default, X25519
     if own is not None:
         context.load_cert_chain(*own)
     return context

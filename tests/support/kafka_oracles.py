@@ -14,6 +14,7 @@ import io
 import types
 import typing
 import uuid
+from functools import cache
 from random import Random
 from typing import Any
 
@@ -25,6 +26,7 @@ kio_serial = pytest.importorskip("kio.serial")
 EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
 INTEGERS = {"int8": 7, "int16": 15, "int32": 31, "int64": 63}
 _WITHOUT_UNIT = "_ms"
+_fields = cache(dataclasses.fields)
 
 
 def schema(key: int, version: int, *, response: bool) -> Any:  # kio has one class per message and version
@@ -45,12 +47,11 @@ def decode(kind: type, data: bytes) -> object:
 
 def random_message(kind: Any, random: Random) -> Any:
     """Return a random message that kio accepts, with every field of this version."""
-    hints = {field.name: field for field in dataclasses.fields(kind)}
     values = {}
-    for name, field in hints.items():
+    for field in _fields(kind):
         if field.default is not dataclasses.MISSING and random.random() < 0.3:
             continue  # the field keeps its default
-        values[name] = _value(field.type, field.metadata.get("kafka_type", ""), random)
+        values[field.name] = _value(field.type, field.metadata.get("kafka_type", ""), random)
     return kind(**values)
 
 
@@ -100,8 +101,7 @@ def flat(value: Any) -> Any:
     missing.
     """
     if dataclasses.is_dataclass(value):
-        pairs = {field.name: flat(getattr(value, field.name)) for field in dataclasses.fields(value)}
-        return {name: found for name, found in pairs.items() if not _nothing(value, name)}
+        return {field.name: flat(getattr(value, field.name)) for field in _fields(type(value)) if _sent(value, field)}
     if hasattr(value, "__struct_fields__"):
         return {name: flat(getattr(value, name)) for name in value.__struct_fields__}
     if isinstance(value, enum.Enum):
@@ -119,10 +119,10 @@ def flat(value: Any) -> Any:
     return value
 
 
-def _nothing(value: Any, name: str) -> bool:
+def _sent(value: Any, field: dataclasses.Field) -> bool:
     """kio does not send a tagged structure with default values, and we have None for it."""
-    [field] = [field for field in dataclasses.fields(value) if field.name == name]
-    return dataclasses.is_dataclass(field.type) and "tag" in field.metadata and getattr(value, name) == field.default
+    tagged = "tag" in field.metadata and dataclasses.is_dataclass(field.type)
+    return not tagged or getattr(value, field.name) != field.default
 
 
 def same(kio: Any, ours: Any, where: str = "") -> None:

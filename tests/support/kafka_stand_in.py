@@ -97,11 +97,11 @@ def fetch_request() -> fetch.FetchRequest:
 
 
 def filled_log(size: int) -> Log:
-    """Return a log in memory with about this many bytes, in batches of 100 KB."""
+    """Return a log in memory with about this many bytes, in batches of 100 KB that all differ."""
     log = Log.open(MemoryDisk(Random(1)), "t-0", bytes(16), LogSettings(), None)
-    chance = Random(size)
+    noise = Random(size).randbytes(200_000)
     while log.bytes_in < size:
-        log.append(bytearray(batch(chance.randbytes(100_000))), 0, 0)
+        log.append(bytearray(batch(noise[log.end : log.end + 100_000])), 0, 0)
     return log
 
 

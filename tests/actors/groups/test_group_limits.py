@@ -8,6 +8,7 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_result import MAX_MEMBER_BYTES, MAX_NAME
 from barnabas.actors.groups.coordinator_shard import MAX_PARKED
 from barnabas.actors.groups.offsets import MAX_GROUP_OFFSETS, MAX_OFFSETS
+from barnabas.actors.groups.records import Entry, OffsetKey, OffsetValue, encode_entries
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages.envelope import Partition, TopicId, TopicName
 from barnabas.actors.messages.offsets import MAX_OFFSET_METADATA, CommitOffsets, NewOffset
@@ -53,11 +54,19 @@ def test_a_group_with_the_most_offsets_can_only_replace_them():
 @pytest.mark.long
 @at_limit("GroupCoordinatorSettings.max_groups")
 def test_a_broker_holds_the_most_groups():
-    scene, offsets = Scene(), [NewOffset(Partition(ORDERS.id, 0), 1)]
-    for number in range(scene.settings.max_groups):
+    """The coordinator finds most of them in its log, which is quicker than a request for each."""
+    scene, offsets, step = Scene(), [NewOffset(Partition(ORDERS.id, 0), 1)], 1_000
+    most, value = scene.settings.max_groups, OffsetValue(1, -1, "", scene.ctx.wall)
+    for first in range(step, most, step):
+        entries = [Entry(OffsetKey(f"g{number}", ORDERS.id, 0), value) for number in range(first, first + step)]
+        scene.store(encode_entries(entries, scene.ctx.wall))
+    scene.begin()
+    scene.sleep(1)  # it loads in slices
+    for number in range(step):
         scene.hear(CommitOffsets(1, f"g{number}", -1, member="", epoch=-1, offsets=offsets), "@c/client")
         assert scene.answers.pop()[1].error is ErrorCode.NONE
     assert scene.commit_offset(1).error is ErrorCode.POLICY_VIOLATION
+    assert len(scene.shard.groups) == most
 
 
 @pytest.mark.long

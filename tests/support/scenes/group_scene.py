@@ -40,6 +40,7 @@ from barnabas.actors.messages.offsets import CommitOffsets, FetchOffsets, NewOff
 from barnabas.actors.metadata.follower import MetadataFollower
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
+from barnabas.storage.disk.interface import Buffer
 from barnabas.storage.records.batch import iter_headers, patch
 from support.recording import Recording
 
@@ -107,6 +108,13 @@ class Scene:
     def lease(self, ms: int = 1 << 40) -> None:
         self.hear(LeaseRenewed(Millis(self.ctx.now + ms)))
 
+    def store(self, batch: Buffer) -> None:
+        """Add a batch to the log. The coordinator is not told."""
+        data = bytearray(batch)
+        patch(data, self.end, self.epoch)
+        [(_, header)] = iter_headers(data)
+        self.batches.append((self.end, header.next_offset, bytes(data)))
+
     def commit(self) -> None:
         """Commit everything that was written."""
         if self.hw != self.end or not self.batches:
@@ -152,12 +160,9 @@ class Scene:
     def _append(self, request: AppendRecords) -> None:
         answer = RecordsAppended(request.id, HOME, request.leader_epoch, self.refuses, reason="as the test wants")
         if self.refuses is ErrorCode.NONE:
-            data = bytearray(request.batch.data)
             base = self.end
-            patch(data, base, request.leader_epoch)
-            [(_, header)] = iter_headers(data)
-            self.batches.append((base, header.next_offset, bytes(data)))
-            answer = RecordsAppended(request.id, HOME, request.leader_epoch, ErrorCode.NONE, base, header.next_offset)
+            self.store(request.batch.data)
+            answer = RecordsAppended(request.id, HOME, request.leader_epoch, ErrorCode.NONE, base, self.end)
         self.groups.on_message(BROKER, answer, self.ctx)
         if not self.held:
             self.hw = self.end

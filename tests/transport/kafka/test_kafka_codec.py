@@ -201,19 +201,14 @@ def test_no_list_is_made_for_a_length_that_is_not_there(reader: type[Reader], da
 @at_limit("wire.MAX_ELEMENTS")
 def test_a_message_has_so_many_elements_and_no_more() -> None:
     """The limit also holds for elements in many small arrays."""
-    names = [delete_topics.DeleteTopicState(name="") for _ in range(MAX_ELEMENTS)]
-    for count, fits in ((MAX_ELEMENTS, True), (MAX_ELEMENTS + 1, False)):
-        writer = CompactWriter()
-        delete_topics.write_request(writer, delete_topics.DeleteTopicsRequest(topics=names[:count]), 6)
-        data = b"".join(writer.parts())
-        if not fits:
-            writer = CompactWriter()
-            delete_topics.write_request(writer, delete_topics.DeleteTopicsRequest(topics=[*names, names[0]]), 6)
-            data = b"".join(writer.parts())
-            with pytest.raises(Malformed, match=f"at most {MAX_ELEMENTS} elements"):
-                delete_topics.read_request(CompactReader(memoryview(data)), 6)
-        else:
-            delete_topics.read_request(CompactReader(memoryview(data)), 6)
+
+    def read_topics(count: int) -> object:
+        request = delete_topics.DeleteTopicsRequest(topics=[delete_topics.DeleteTopicState(name="")] * count)
+        return read(APIS[20], 6, written(APIS[20], 6, request, response=False), response=False)
+
+    read_topics(MAX_ELEMENTS)
+    with pytest.raises(Malformed, match=f"at most {MAX_ELEMENTS} elements"):
+        read_topics(MAX_ELEMENTS + 1)
 
 
 def test_a_varint_of_more_than_five_bytes_is_malformed() -> None:
