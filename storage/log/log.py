@@ -168,14 +168,20 @@ class Log(SegmentChain):
 
         Its last operation may have been a truncation, so a segment that ends at the recovery point is flushed too.
         """
+        swapped = next((one for one in self.segments[:-1] if one.path != log_path(self.directory, one.base)), None)
+        replaced = list(recovered.replaced) if swapped else []
         for path in recovered.doomed:
-            self.disk.delete(path)
+            if path not in replaced:
+                self.disk.delete(path)
         self._safe_end = min(recovered.durable, self.end)
         for number, segment in enumerate(self.segments):
             segment.created = Generation(0)
             if not recovered.clean and segment.end >= self._safe_end:
                 segment.created = self.disk.truncate(segment.path, segment.size)
             self.cut_index(segment)
+            if segment is swapped:
+                self._swapper.resume(segment, replaced)
+                continue
             if number < len(self.segments) - 1:
                 self.save_index(segment, lazy=False)
                 segment.unload()

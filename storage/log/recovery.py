@@ -125,6 +125,7 @@ class Recovered(msgspec.Struct, frozen=True):
     topic_id: str | None = None  # from `partition.metadata`; None if the file is missing or damaged
     last_epoch: int = -1  # the leader epoch at the log end, also if all records were deleted; -1: unknown
     dropped_epoch: bool = False  # the epoch checkpoint has a newer epoch than `epochs`
+    replaced: tuple[str, ...] = ()  # those of `doomed` that are old segments in the range of a swap file
 
 
 class RecoverLog(msgspec.Struct, frozen=True):
@@ -233,6 +234,7 @@ class _Recovery:
             aborts=self.aborts,
             snapshots=tuple(offset for offset in self.usable if offset <= self.end),
             doomed=tuple(self.to_delete),
+            replaced=tuple(path for path in left if path.endswith(".log")),
             durable=min(self.known, self.end),
             clean=self.clean,
             missing=tuple((base, snapshot) for base, snapshot in self.missing.items() if base in kept),

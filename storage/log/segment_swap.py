@@ -6,7 +6,7 @@ replacement came:
 
     written   `<base>.cleaned` has all records that remain of the group. The next start deletes this file.
     decided   The file has the name `<base>-<end>.swap`. From here on the replacement is certain. After a crash the next
-              start finds this name, deletes every segment that begins within its range, and continues below.
+              start finds this name, and takes every segment that begins within its range for an old one.
     emptied   The old segments are deleted. The log reads the swap file.
     named     The swap file gets the normal name of a segment. The deletion of the old file with this name is already
               durable, so that file cannot come back.
@@ -34,7 +34,8 @@ from .segment_chain import SegmentChain
 class _Swap(msgspec.Struct):
     """A replacement that is in the step "written" or "decided"."""
 
-    group: list[Segment]
+    group: list[Segment]  # empty after a start: the log then has the new segment already
+    old_paths: list[str]
     segment: Segment
     generation: Generation  # this step is durable when this generation is flushed
     decided: bool = False
@@ -75,7 +76,12 @@ class SegmentSwapper:
             chain.aborts.remove(markers)
             chain.save_aborts()
         chain.compact(max(purged, chain.purged, 0))
-        self._swap = _Swap(list(group), cleaned, chain.disk.written)
+        self._swap = _Swap(list(group), [old.path for old in group], cleaned, chain.disk.written)
+
+    def resume(self, segment: Segment, old_paths: list[str]) -> None:
+        """Continue with a swap file that the start has found. A killed process may have left its name unflushed."""
+        chain = self._chain
+        self._swap = _Swap([], old_paths, segment, chain.disk.flush_lazy(chain.directory), decided=True)
 
     @property
     def decided(self) -> bool:
@@ -90,7 +96,6 @@ class SegmentSwapper:
             if not swap.decided:
                 self._decide(swap)
             else:
-                self._swap = None
                 self._install(swap)
         waiting = self._unnamed
         self._unnamed = [(segment, due) for segment, due in waiting if due > generation]
@@ -123,16 +128,18 @@ class SegmentSwapper:
         correct.
         """
         chain = self._chain
-        assert chain.has_sealed(swap.group), "nothing is taken from a group that is being replaced"
-        place, count = bisect_left(chain.bases, swap.group[0].base), len(swap.group)
-        chain.segments[place : place + count] = [swap.segment]
-        chain.bases[place : place + count] = [swap.segment.base]
-        chain.cursors.clear()
-        chain.tail.forget_below(swap.segment.end)
+        self._swap = None
+        if swap.group:
+            assert chain.has_sealed(swap.group), "nothing is taken from a group that is being replaced"
+            place, count = bisect_left(chain.bases, swap.group[0].base), len(swap.group)
+            chain.segments[place : place + count] = [swap.segment]
+            chain.bases[place : place + count] = [swap.segment.base]
+            chain.cursors.clear()
+            chain.tail.forget_below(swap.segment.end)
         chain.save_index(swap.segment, lazy=False)
         swap.segment.unload()
-        for old in swap.group:
-            chain.disk.delete(old.path)
+        for path in swap.old_paths:
+            chain.disk.delete(path)
         self.rename_later(swap.segment)
 
     def rename_later(self, segment: Segment) -> None:
@@ -145,7 +152,9 @@ class SegmentSwapper:
             self.abandon()
 
     def abandon(self) -> None:
-        """Cancel a replacement that is not installed yet, because the log has changed."""
-        if self._swap is not None:
+        """Cancel a replacement that is not installed yet, because the log changes. A resumed one is installed."""
+        if self._swap is not None and self._swap.group:
             self._chain.disk.delete(self._swap.segment.path)
             self._swap = None
+        elif self._swap is not None:
+            self._install(self._swap)

@@ -476,19 +476,25 @@ def test_segments_that_expire_or_a_reset_meanwhile_make_a_cleaning_worthless() -
             assert verify_log(keeper.disk, NAME) == []
 
 
+def of_three_segments(seed: int) -> Keeper:
+    """Return a durable log whose first two segments end at offset 6, and become one by a cleaning."""
+    keeper = Keeper(seed)
+    for number in range(8):
+        keeper.write((f"k{min(number, 4)}", "v"))
+        if number in (2, 5):
+            keeper.log.roll()
+    while keeper.disk.dirty():
+        keeper.flush()
+    return keeper
+
+
 @pytest.mark.parametrize("power", [False, True])
 @pytest.mark.parametrize("below_the_end", [0, 3])
 def test_a_truncation_at_any_step_keeps_what_is_written_afterwards(below_the_end: int, power: bool) -> None:
     """A truncation to the end of a group takes no record from it, but makes its last segment the active one."""
     for moment in count():
         for flushes in range(4):
-            keeper = Keeper(seed=moment)
-            for number in range(8):
-                keeper.write((f"k{min(number, 4)}", "v"))
-                if number in (2, 5):
-                    keeper.log.roll()
-            while keeper.disk.dirty():
-                keeper.flush()
+            keeper = of_three_segments(moment)
             cleaning = keeper.begin()
             for _ in range(moment):
                 keeper.step(cleaning)
@@ -513,6 +519,23 @@ def test_a_truncation_at_any_step_keeps_what_is_written_afterwards(below_the_end
 
 
 # --- Crashes ---
+
+
+@pytest.mark.parametrize("flushes", range(3))
+def test_a_loss_of_power_after_a_kill_during_a_swap_loses_nothing(flushes: int) -> None:
+    """The name that the killed process gave to the swap file is visible at the start, but is not durable."""
+    for seed in range(30):
+        keeper = of_three_segments(seed)
+        expected = living(records(keeper.log))
+        cleaning = keeper.begin()
+        while not any(name.endswith(".swap") for name in keeper.disk.list(NAME)):
+            keeper.step(cleaning)
+        keeper.restart(power=False)
+        for _ in range(flushes):
+            keeper.flush()
+        keeper.restart(power=True)
+        assert living(records(keeper.log)) == expected, seed
+        assert verify_log(keeper.disk, NAME) == [], seed
 
 
 def prepared(seed: int) -> tuple[Keeper, Random]:
