@@ -103,13 +103,13 @@ class Writes:
         appended: ReplicaCallback,
         advance: ReplicaCallback,
         failed: PartitionFailed,
-        purgatory: ProducePurgatory,
+        purgatory: ProducePurgatory | None = None,
     ) -> None:
         self._served_partitions = served
         self._on_append = appended
         self._advance_hw = advance
         self._on_failure = failed
-        self.purgatory = purgatory
+        self.purgatory = ProducePurgatory() if purgatory is None else purgatory
         self.guard = OvertakingGuard()
         self.markers = Markers(served, self.purgatory, appended, advance, failed)
         self.verifications = Verifications(served, self.markers, self.produce)
