@@ -577,11 +577,12 @@ class MemoryDisk:
         else:
             self._journal.append(TreeChange(file, None, (directory, name), old))
         versions = directory.pending[name]
-        done = set(versions[: versions.index(version) + 1])
-        directory.pending[name] = [later for later in versions if later not in done]
+        done = versions.index(version) + 1
+        for older in versions[:done]:
+            self._versions.remove(older)
+        directory.pending[name] = versions[done:]
         if not directory.pending[name]:
             del directory.pending[name]
-        self._versions = [other for other in self._versions if other not in done]
 
     def _sync_all_names(self) -> None:
         """Make all directory entries durable. Needed if a replacement was moved during its flush: the real flush then
