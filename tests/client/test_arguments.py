@@ -90,6 +90,13 @@ def cluster():
         yield running
 
 
+@pytest.fixture(autouse=True)
+def _no_wait_for_absent_nodes(monkeypatch):
+    """A client waits some seconds for a node that may just have started. In this cluster none starts."""
+    monkeypatch.setattr("barnabas.actors.clients.admin.UNKNOWN_MS", 0)
+    monkeypatch.setattr("barnabas.client.internals.quorum_core.ABSENT_S", 0)
+
+
 def fill(cluster):
     cluster.create_topic("t", 1, configs={"retention.ms": -1})
     with cluster.producer() as producer:
@@ -339,8 +346,7 @@ def test_numbers_and_booleans_are_config_values(cluster):
     ]
 
 
-def test_a_broker_that_does_not_exist_is_named(cluster, monkeypatch):
-    monkeypatch.setattr("barnabas.actors.clients.admin.UNKNOWN_MS", 0)
+def test_a_broker_that_does_not_exist_is_named(cluster):
     with cluster.admin() as admin, pytest.raises(Refused, match="there is no broker 7 in the cluster: there are 1"):
         admin.usable_bytes(7)
 

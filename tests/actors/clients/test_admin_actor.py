@@ -6,11 +6,12 @@ import pytest
 
 from barnabas.actors.clients import leadership_cache
 from barnabas.actors.clients.admin import AdminActor, AdminCallbacks
-from barnabas.actors.clients.commands import AlterCluster, Failure
+from barnabas.actors.clients.commands import AlterCluster, Failure, QueryBroker
+from barnabas.actors.clients.delete_records import UNKNOWN_MS
 from barnabas.actors.clients.leadership_cache import LeadershipCache
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Message
-from barnabas.actors.messages.admin import AdminDone, CreateTopic
+from barnabas.actors.messages.admin import AdminDone, CreateTopic, DescribeLogs
 from support.worlds.client_world import ClientWorld
 
 
@@ -80,3 +81,14 @@ def test_an_admin_without_broadcasts_keeps_only_its_newest_topics(monkeypatch: p
     assert outcomes.made == list("abcde")
     assert list(known.topics) == [name for name in "abcde" if known.answered_about(name)] == list("ade")
     assert len(known.leaders) == 6
+
+
+def test_a_broker_that_may_just_have_registered_is_awaited_before_it_is_called_unknown() -> None:
+    world, outcomes = asking()
+    failures: list[Failure] = []
+    outcomes.failed = lambda token, failure: failures.append(failure)
+    world.tell(QueryBroker("t", lambda number: DescribeLogs(number, []), broker=7))
+    world.run(UNKNOWN_MS - 1)
+    assert failures == []
+    world.run(2_000)
+    assert [failure.sentence for failure in failures] == ["there is no broker 7 in the cluster: there are 1, 2, 3"]
