@@ -1,6 +1,8 @@
 """Kafka clients at a secure cluster of three nodes, while leaders are killed."""
 
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from threading import Barrier
 
 import pytest
 
@@ -44,20 +46,29 @@ def secure(tmp_path_factory):
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.parametrize("way", ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "certificate"])
 @pytest.mark.parametrize("library", LIBRARIES)
-def test_a_producer_and_a_group_go_on_after_the_leader_is_killed(secure, library, way):
+def test_a_producer_and_a_group_go_on_after_the_leader_is_killed(secure, library):
+    """Each way to log in has its own producer and group. They share a topic, so that one kill hits them all."""
     cluster, ways = secure
-    cluster.create_topic(topic := f"{library}-{way}")
-    client, leader = LIBRARIES[library](ways[way]), cluster.leader(topic, 0)
-    client.write(topic, [b"0"])
-    assert client.read(topic, 1, group=topic) == [b"0"]
+    cluster.create_topic(library)
+    leader = cluster.leader(library, 0)
+    all_have_written = Barrier(len(ways), lambda: cluster.kill(leader), timeout=60)
+
+    def work(way):
+        client, group = LIBRARIES[library](ways[way]), f"{library}-{way}"
+        client.write(library, [b"0"])
+        assert client.read(library, len(ways), group) == [b"0"] * len(ways)
+        own = [f"{way} {number}".encode() for number in (1, 2, 3)]
+        client.write(library, own, lambda: leader in cluster.alive() and all_have_written.wait())
+        assert [value for value in client.read(library, 3 * len(ways), group) if value in own] == own
+
     try:
-        client.write(topic, [b"1", b"2", b"3"], lambda: leader in cluster.alive() and cluster.kill(leader))
-        assert client.read(topic, 3, group=topic) == [b"1", b"2", b"3"]
+        with ThreadPoolExecutor(len(ways)) as pool:
+            outcomes = {way: pool.submit(work, way) for way in ways}
+        assert {way: outcome.exception() for way, outcome in outcomes.items()} == dict.fromkeys(ways)
     finally:
         cluster.restart(leader)
-        cluster.await_isr(topic)
+        cluster.await_isr(library)
 
 
 def test_a_listener_without_a_login_has_only_the_rights_of_the_anonymous_user(secure):
