@@ -8,13 +8,17 @@ import pytest
 from barnabas import Cluster
 from barnabas.actors.coordinator.coordinator import Coordinator
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.metadata.broker_configs import LIKE_KAFKA
 from barnabas.actors.transactions.coordinator import TransactionCoordinator
 from barnabas.transport.kafka.messages.end_txn import EndTxnRequest
+from barnabas.transport.kafka.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.transport.kafka.messages.init_producer_id import InitProducerIdRequest
 from barnabas.transport.kafka.messages.list_groups import ListGroupsRequest
 from barnabas.transport.kafka.messages.list_transactions import ListTransactionsRequest
 from support.kafka_client import KafkaClient, batch, produce_request
 from support.limits import many_descriptors
+from support.worlds import kafka_world
+from support.worlds.kafka_world import ONE_NODE, KafkaCluster
 
 pytestmark = many_descriptors
 
@@ -224,22 +228,24 @@ def test_an_epoch_at_its_limit_becomes_a_new_producer_id(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("like", "error"), [("barnabas", ErrorCode.PRODUCER_FENCED), ("kafka", ErrorCode.INVALID_TXN_STATE)]
+    ("configs", "error"), [({}, ErrorCode.PRODUCER_FENCED), ({LIKE_KAFKA: "true"}, ErrorCode.INVALID_TXN_STATE)]
 )
-def test_a_commit_after_the_timeout_is_refused_under_kip_890(like, error):
-    with (
-        Cluster(brokers=1, isolation="thread", faults="allowed", like=like) as cluster,
-        KafkaClient(cluster.kafka) as client,
-    ):
-        cluster.create_topic("t", partitions=1)
-        new_producer(cluster, "t")
-        given = client.ask(InitProducerIdRequest("t", 60_000))
+def test_a_commit_after_the_timeout_is_refused_under_kip_890(configs, error):
+    cluster = KafkaCluster(shape=ONE_NODE)
+    cluster.machines.static_configs |= configs
+    cluster.started().add_topic("t")
+    with cluster.connect("b1") as client:
+        client.ask(FindCoordinatorRequest(key_type=1, coordinator_keys=["t"]))
+        cluster.run(100)
+        given = client.ask(InitProducerIdRequest("t", 1_000))
         producer_id, epoch = given.producer_id, given.producer_epoch
-        records = batch(b"late", producer_id=producer_id, producer_epoch=epoch, base_sequence=0, transactional=True)
+        records = kafka_world.batch(
+            b"late", producer_id=producer_id, producer_epoch=epoch, base_sequence=0, transactional=True
+        )
         request = produce_request("t", records)
         request.transactional_id = "t"
         assert not client.ask(request, 12).responses[0].partition_responses[0].error_code
-        cluster.advance(seconds=61)
+        cluster.run(1_100)
         assert client.ask(EndTxnRequest("t", producer_id, epoch, True), 5).error_code == error
 
 
