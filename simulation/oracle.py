@@ -125,6 +125,10 @@ class Oracle:
         world = self._world
         raise Violation(invariant, sentence, world.now if world else 0, world.steps if world else 0)
 
+    def message_kinds(self) -> list[str]:
+        """Return the names of the messages that were sent or delivered so far."""
+        return sorted(kind.__name__ for kind in {*self._sent_of, *self._delivered_of})
+
     def look(self, world: World, host: Host, ran: frozenset[str] | None = None) -> None:
         """Let the checkers see the new state of a host before they check a message that depends on this state.
 

@@ -25,6 +25,7 @@ class Report(msgspec.Struct, kw_only=True):
     failures: dict[str, int] = {}
     counts: dict[str, int] = {}  # operations of clients, by kind
     happened: dict[str, int] = {}  # events that actors emitted, by kind
+    message_kinds: list[str] = []  # the kinds of messages that were sent or delivered
     events: int = 0
     simulated_s: float = 0.0
     wall_s: float = 0.0

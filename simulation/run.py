@@ -424,6 +424,7 @@ def _report(simulation: Simulation, wrong: list[str], wall_s: float, cpu_s: floa
         failures=dict(sorted(failures.items())),
         counts=verdict.counts,
         happened=dict(sorted(simulation.oracle.events.items())),
+        message_kinds=simulation.oracle.message_kinds(),
         events=simulation.world.steps,
         simulated_s=simulation.world.now / 1e6,
         wall_s=wall_s,

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ...simulation.never_happened import never_happened
 from ...simulation.report import Report, summary
 from ...simulation.run import Options, Simulation, simulate
 from ...simulation.run_transcript import Story
@@ -81,9 +82,12 @@ def run_simulate(arguments: argparse.Namespace) -> int:
             print(report.sentence(), flush=True)
     failed = sum(not report.ok for report in reports)
     if arguments.json:
-        as_json(summary(reports))
-    elif len(reports) > 1:
-        print(f"{len(reports)} seeds, {failed} failed")
+        as_json({**summary(reports), "never_happened": never_happened(reports)._asdict()})
+    else:
+        if len(reports) > 1:
+            print(f"{len(reports)} seeds, {failed} failed")
+        if arguments.fresh is not None:
+            print(never_happened(reports).text())
     return 1 if failed else 0
 
 
