@@ -3,8 +3,11 @@
 import fcntl
 import gc
 import os
+import re
 import signal
 import sys
+from functools import cache
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -29,7 +32,7 @@ SLOWEST = {
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Properties get the same examples in each run, unless `--hypothesis-seed` asks for others, and twice as many.
+    """Properties get the same 50 examples in each run. With `--hypothesis-seed` they get 100 others.
     A machine may be busy, so no example fails because it took long.
 
     Hypothesis also draws the constants of the modules that a worker has loaded so far. That changes the examples, and
@@ -99,6 +102,18 @@ def pytest_collection():
         gc.enable()
 
 
+@cache
+def _may_have_long_tests(path: Path) -> bool:
+    return re.search(r"mark\.long|long=True", path.read_text("utf-8")) is not None
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """`-m long` does not import the files without such tests, which are two thirds."""
+    if config.getoption("markexpr") == "long" and collection_path.match("test_*.py"):
+        return not _may_have_long_tests(collection_path) or None
+    return None
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report(collector: pytest.Collector):
     """One worker at a time imports a file. In a fresh checkout the first one compiles it for all."""
@@ -118,6 +133,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         assert isinstance(item, pytest.Function)
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
+        if item.get_closest_marker("long"):
+            assert _may_have_long_tests(item.path), f"`-m long` would not find {item.nodeid}"
         quick = not (item.get_closest_marker("long") or item.get_closest_marker("search"))
         if quick or any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
             item.add_marker(pytest.mark.xdist_group(item.path.name))

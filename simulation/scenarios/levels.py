@@ -6,7 +6,7 @@ from ...actors.levels import HIGHEST_LEVEL
 from ..run import Options
 from ..swarm import Settings
 from ..workloads.levels import Install, LevelsWorkload, Upgrade
-from .replication import APART, ScenarioStage
+from .replication import QUIET, ScenarioStage
 
 _SCRIPTED: Settings = {"old_share": 1.0, "every_us": 10**12}  # the operator does nothing at random
 
@@ -16,7 +16,7 @@ class UpgradeStage(ScenarioStage):
 
     def __init__(self, seed: int = 1) -> None:
         figures = {"levels": _SCRIPTED}
-        super().__init__(seed, Options(shape=APART, faults=False, workloads=("levels",), figures=figures, converge_s=6))
+        super().__init__(seed, Options(shape=QUIET, faults=False, workloads=("levels",), figures=figures, converge_s=6))
 
     def install(self, *servers: str, highest_level: int = HIGHEST_LEVEL) -> None:
         """Restart these servers with another release, one after the other."""

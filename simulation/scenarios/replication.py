@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from msgspec.structs import replace
+
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
 from ...actors.messages.envelope import VERSION, Envelope, Partition
@@ -27,6 +29,9 @@ from ..world import NullObserver, World
 
 APART = Shape(combined=False, partitions=1, producers=2, unsafe_producers=2, consumers=2, produce_every_ms=20)
 """Brokers and controllers run on separate hosts, so that each can be cut off separately."""
+
+QUIET = replace(APART, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=60)
+"""For scenarios about another workload than the plain writes, which would take most of their processor time."""
 
 
 class _Newest(NullObserver):

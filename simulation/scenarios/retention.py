@@ -22,7 +22,7 @@ from ..workloads.compacted_topic import CompactedTopicWorkload, Set
 from ..workloads.one_topic import OneTopic
 from ..workloads.retention import Put, RetentionWorkload, Trim
 from ..world import EPOCH_WALL_MS
-from .replication import APART, ScenarioStage
+from .replication import QUIET, ScenarioStage
 
 EXPIRING: Settings = {"partitions": 1, "every_ms": 60, "value_bytes": 100, "segment_bytes": 500, "retention_bytes": 0}
 TABLE: Settings = {
@@ -44,7 +44,7 @@ class LifeStage(ScenarioStage):
 
     def __init__(self, seed: int = 1, expiry: Settings = EXPIRING) -> None:
         figures = {"expiring": expiry, "table": TABLE}
-        options = Options(shape=APART, faults=False, workloads=tuple(figures), figures=figures, converge_s=6)
+        options = Options(shape=QUIET, faults=False, workloads=tuple(figures), figures=figures, converge_s=6)
         super().__init__(seed, options)
         expiring, table = (self.workloads[name] for name in figures)
         assert isinstance(expiring, RetentionWorkload)

@@ -16,7 +16,7 @@ from ..transaction_history import INPUT, OUTPUT, PIPELINE, Place
 from ..workloads.transaction_applications import Ending, Plan
 from ..workloads.transactions import COORDINATOR_PARTITIONS, NATIVE, Transact, TransactionsWorkload, WritePlain
 from ..world import NullObserver, World
-from .replication import APART, ScenarioStage
+from .replication import QUIET, ScenarioStage
 
 _SCRIPTED: Settings = {
     "clients": "librdkafka",
@@ -54,7 +54,7 @@ class TransactionStage(ScenarioStage):
     def __init__(self, seed: int = 1) -> None:
         figures = {"transactions": self.scripted}
         super().__init__(
-            seed, Options(shape=APART, faults=False, workloads=(*figures,), figures=figures, converge_s=15)
+            seed, Options(shape=QUIET, faults=False, workloads=(*figures,), figures=figures, converge_s=15)
         )
         self.transactions = cast("TransactionsWorkload", self.workloads["transactions"])
 

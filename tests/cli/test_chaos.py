@@ -312,7 +312,6 @@ def test_a_leader_is_killed_under_load_and_the_verdict_is_good_and_kept(place: H
 
 
 @pytest.mark.long
-@pytest.mark.long
 def test_a_pipeline_copies_each_record_once_while_its_coordinator_and_an_application_are_killed(place: Home) -> None:
     done = place.barnabas(
         "chaos", "run", "exactly-once", "--seconds", "5", "--seed", "5", "--out", "once", "--json", timeout=170

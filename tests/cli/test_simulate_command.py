@@ -26,11 +26,11 @@ def test_the_figures_of_many_seeds(capsys: pytest.CaptureFixture[str]) -> None:
     assert names.index("P2") < names.index("P10") < names.index("R1") < names.index("R10")
 
 
-@pytest.mark.long
 def test_a_failure_says_all_that_is_needed_to_see_it_again(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    failed = simulate(4, 20, Options(weights={"older_disk": 1.0}))
+    failed = simulate(4, 0.5, Options(settle=False))
+    failed.violations.append("too few faults")
     monkeypatch.setattr(command, "_one", lambda seed, ask: failed)
     words = ["simulate", "--seeds", "4:4", "--seconds", "20", "--jobs", "1", "--shapes", "usual"]
     assert main([*words, "--save", str(tmp_path)]) == 1

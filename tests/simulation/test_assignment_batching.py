@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.simulation.run import Options, simulate
+from support.seeds import LIGHT
 
 WAITS = {"members": 5, "static": 0.3, "silent": 0.3, "churn_us": 700_000, "small_group": 1}
 
@@ -23,7 +24,7 @@ WAITS = {"members": 5, "static": 0.3, "silent": 0.3, "churn_us": 700_000, "small
 )
 def test_a_group_may_wait_for_its_next_assignment(seed: int, assignor: str) -> None:
     figures = {"groups": {**WAITS, "interval_per_member_ms": 150, "assignor": assignor, "max_members": 1_000}}
-    report = simulate(seed, 15, Options(workloads=("groups",), figures=figures))
+    report = simulate(seed, 15, Options(shape=LIGHT, workloads=("groups",), figures=figures))
     assert report.violations == []
     happened = report.happened
     changes = happened.get("MemberJoined", 0) + happened.get("MemberGone", 0)

@@ -10,18 +10,18 @@ from barnabas.simulation.scenarios.kafka import CALM
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.workloads.security import Forge
 from barnabas.simulation.world import listeners
-from support.seeds import further
+from support.seeds import LIGHT, further
 
 
 def calm_run():
-    return Simulation(1, Options(workloads=("security",), faults=False))
+    return Simulation(1, Options(shape=LIGHT, workloads=("security",), faults=False))
 
 
 @pytest.mark.long
 def test_no_forged_message_reaches_an_actor_and_no_change_of_an_acl_is_lost():
     forged, expected = set(), set()
     for seed in range(1, 4):
-        run = Simulation(seed, Options(workloads=("security",)))
+        run = Simulation(seed, Options(shape=LIGHT, workloads=("security",)))
         assert run.run(10) == []
         forged |= run.workloads["security"].forged
         expected |= set(run.workloads["security"].expected.values())

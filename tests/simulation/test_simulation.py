@@ -29,7 +29,7 @@ from barnabas.simulation.workloads.groups import OURS
 from barnabas.simulation.workloads.retention import RetentionWorkload
 from barnabas.simulation.world import World
 from barnabas.storage.records.batch import encode_batch
-from support.seeds import seeds
+from support.seeds import LIGHT, seeds
 
 OTHER_CLUSTERS = 4
 """One of this many seeds also chooses the number of brokers and controllers."""
@@ -50,7 +50,7 @@ def test_a_cluster_keeps_its_promises_in_a_hostile_world(seed: int) -> None:
     assert report.acknowledged >= LEAST_WORK
 
 
-@pytest.mark.long
+@pytest.mark.search
 def test_votes_that_reach_a_paused_candidate_late_break_no_promise() -> None:
     """Found by seed 164: the candidate leads an old epoch, beside the leader of the newer one, and can commit nothing
     (R6).
@@ -174,7 +174,8 @@ def test_to_read_all_that_a_run_has_written_may_take_longer_than_that(processor)
 
 @pytest.mark.long
 def test_a_run_with_too_few_faults_has_failed() -> None:
-    report = simulate(1, 20, Options(shape=LITTLE, weights={"older_disk": 1.0}))  # these nodes may have no voters
+    options = Options(shape=LIGHT, workloads=(), weights={"older_disk": 1.0})  # these nodes may have no voters
+    report = simulate(1, 20, options)
     assert report.violations == ["too few faults: 0 in 20 s"]
 
 

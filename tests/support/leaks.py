@@ -48,7 +48,7 @@ _known: set[_Resource] = set()
 
 @contextmanager
 def kept_on_purpose() -> Iterator[None]:
-    """What this block starts or opens may outlive the module."""
+    """Threads, processes and descriptors of this block may outlive the module."""
     before = _resources()
     yield
     _known.update(_resources() - before)

@@ -7,6 +7,11 @@ import os
 import pytest
 from hypothesis import settings
 
+from barnabas.simulation.swarm import Shape
+
+LIGHT = Shape(partitions=3, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=100)
+"""For runs about another workload than the plain writes, which would take most of their processor time."""
+
 
 def seeds(always: int, in_all: int, *, also: int | None = None, long: bool = False) -> list[object]:
     """Parameters of a test. The seed `also` runs with the first few. With `long`, these are long tests.

@@ -227,7 +227,7 @@ class Held:
 
 
 class Expected:
-    """What the last finished flush made durable, except files that were deleted or replaced since."""
+    """The files that the last finished flush made durable, except those that were deleted or replaced since."""
 
     def __init__(self) -> None:
         self.durable: dict[str, Held] = {}
