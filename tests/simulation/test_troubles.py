@@ -24,10 +24,10 @@ from barnabas.simulation import lasting_faults
 from barnabas.simulation.network import NEVER, HostileNetwork, NetworkRates, both_ways
 from barnabas.simulation.run import Options, simulate
 from barnabas.simulation.swarm import Shape
-from support.seeds import LIGHT
 from support.worlds.cluster_world import MS, NODES, Cluster, lost
 
 SEPARATE = Shape(combined=False)
+LIGHT = Shape(combined=False, partitions=3, producers=1, unsafe_producers=0, consumers=1, produce_every_ms=150)
 
 
 def write(cluster: Cluster, seconds: int) -> None:
