@@ -316,6 +316,14 @@ def test_a_timestamp_is_stored_as_whole_milliseconds(cluster, given, stored):
         assert consumer.poll(PATIENCE)[0].timestamp == place.timestamp == stored
 
 
+def test_a_future_has_the_append_time_of_a_topic_that_replaces_timestamps(cluster):
+    cluster.create_topic("appended", 1, configs={"message.timestamp.type": "LogAppendTime"})
+    with cluster.producer() as producer:
+        place = producer.send("appended", b"x", timestamp=5).result(PATIENCE)
+    with cluster.consumer("appended") as consumer:
+        assert consumer.poll(PATIENCE)[0].timestamp == place.timestamp > 5
+
+
 @pytest.mark.parametrize(
     ("given", "error", "sentence"),
     [

@@ -355,6 +355,24 @@ def test_waiting_messages_expire_by_themselves(monkeypatch: pytest.MonkeyPatch) 
             pass
 
 
+def test_an_idle_peer_is_forgotten_unless_it_is_watched() -> None:
+    with start(bind=ANY_PORT) as idle, start(bind=ANY_PORT) as watched, start(watch=[watched.endpoint]) as client:
+        client.ask(idle.broker)
+        client.ask(watched.broker)
+
+        def peers_after(seconds: float) -> set[str]:
+            sockets = client.shell._sockets
+            for line in sockets._peers.values():
+                line.peer.used = sockets._loop.time() - seconds
+            sockets._sweep_timer.cancel()
+            sockets._sweep()
+            return set(sockets._peers)
+
+        assert client.look(lambda ctx: peers_after(0)) == {idle.endpoint, watched.endpoint}
+        assert client.look(lambda ctx: peers_after(peers.IDLE_SECONDS + 1)) == {watched.endpoint}
+        client.ask(idle.broker, 2)
+
+
 def test_a_peer_that_does_not_read_holds_no_more_than_its_budget() -> None:
     with start(bind=ANY_PORT) as server, start() as client, raw(zmq.DEALER, server.endpoint) as peer:
         peer.setsockopt(zmq.RCVHWM, 1)
