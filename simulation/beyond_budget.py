@@ -4,9 +4,10 @@ but it must report the loss.
 These guarantees remain:
 
     SERVED     Each record that a consumer reads was sent to this partition, with exactly these bytes.
-    REPORTED   If an acknowledged record is lost, the cluster has reported a possible cause: a partition has no leader,
-               a log is damaged, a broker came back with another or an older disk, an unclean election chose a leader,
-               or a node died with a reason. A broker that cuts the end of a log reports only the records from there on.
+    REPORTED   If an acknowledged record is lost, the cluster has reported a possible cause in its partition: there is
+               no leader, a log is damaged, an unclean election chose a leader, or the broker of a replica came back
+               with another or an older disk, or died with a reason. A broker that cuts the end of a log reports only
+               the records from there on.
     LOUD       A node that cannot continue dies with a reason. A failed assertion is such a reason.
 
 Two kinds of damage leave no trace that a node could report: a disk that reported a flush which it did not do, and an
@@ -30,7 +31,7 @@ from ..actors.kernel import Address, Event
 from .history import Op
 from .moves.storage_corruption import BitRot, LostWrite, LyingDisk, OlderDisk, WipedDisk
 from .oracle import Checker
-from .state_views import images_of
+from .state_views import PartitionStateView, images_of
 from .workload import Run
 from .world import Host, World
 
@@ -55,20 +56,31 @@ class BeyondChecker(Checker):
     """Collects the events that report damage."""
 
     def __init__(self) -> None:
-        self.reports: list[str] = []
+        self.reported: set[str] = set()  # partitions with a report that may explain any loss
         self.cut_at: dict[str, int] = {}  # by partition: the lowest offset at which a broker has cut its log
         self._known: set[int] = set()  # brokers that have registered before
 
     def happened(self, world: World, host: Host, actor: Address, event: Event) -> None:
-        strange = False
         if isinstance(event, BrokerRegisteredEvent):
-            strange = event.broker in self._known and "data directory" in event.cause
+            if event.broker in self._known and "data directory" in event.cause:
+                self.premise("REPORTED")
+                self.reported |= {name for name, state in _partitions(world) if event.broker in state.replicas}
             self._known.add(event.broker)
-        if isinstance(event, LogTailRemoved):
+        elif isinstance(event, LogTailRemoved):
             self.cut_at[event.partition] = min(event.end, self.cut_at.get(event.partition, event.end))
-        if strange or isinstance(event, REPORTS):
+        elif isinstance(event, REPORTS):
             self.premise("REPORTED")
-            self.reports.append(f"{host.name}: {event.sentence()}")
+            self.reported.add(event.partition)
+
+
+def _partitions(world: World) -> list[tuple[str, PartitionStateView]]:
+    """Return the names and states of the partitions in the metadata of all running nodes, which may disagree."""
+    images = [image for host in world.hosts.values() for _, image in images_of(host)]
+    return [
+        (f"{image.topics[partition.topic].name}-{partition.index}", state)
+        for image in images
+        for partition, state in image.partitions.items()
+    ]
 
 
 def settle(run: Run, checker: BeyondChecker) -> list[str]:
@@ -92,13 +104,16 @@ def settle(run: Run, checker: BeyondChecker) -> list[str]:
     # `life` is 0 if the host was never started
     dead = [host for host in world.hosts.values() if host.node is None and host.life]
     wrong = [f"LOUD: {host.name} died without a word" for host in dead if not host.stopped]
-    unreported = (op for op in run.history if op.kind != "send" or op.offset < checker.cut_at.get(op.key, math.inf))
-    lost = missing([*unreported])
-    if lost and _can_be_seen(run):
+    history = [op for op in run.history if op.kind != "send" or op.offset < checker.cut_at.get(op.key, math.inf)]
+    if missing(history) and _can_be_seen(run):
         checker.premise("LOST")
-        leaderless = any(state.leader < 0 for host in world.hosts.values() for _, image in images_of(host)
-                         for state in image.partitions.values())  # fmt: skip
-        if not (leaderless or dead or checker.reports):
+        down = {host.name for host in dead}
+        reported = checker.reported | {
+            name
+            for name, state in _partitions(world)
+            if state.leader < 0 or any(f"b{number}" in down for number in state.replicas)
+        }
+        if lost := missing([op for op in history if op.key not in reported]):
             wrong.append(f"REPORTED: {len(lost)} acknowledged records are gone, as {lost[0]}, and nobody says so")
     return wrong
 

@@ -9,8 +9,8 @@ Then their node dies and restarts.
 Some disks may be *spoilt*: they lose or change flushed data. Bits flip, writes are lost or land in the wrong place, a
 flush does nothing, or the disk is replaced by an older copy or an empty one. Fewer than min.insync.replicas brokers get
 such a disk, so that another replica still has each record. It only happens with durability "fsync", and never to the
-metadata log, because voters must not forget their votes. The budget reports the spoilt hosts to the oracle (`lossy`).
-The oracle then accepts that these hosts lose data. But the cluster must still have all acknowledged records, and no
+metadata log, because voters must not forget their votes. The budget reports the damage to the oracle (`lossy_logs`).
+The oracle then accepts that these logs lose data. But the cluster must still have all acknowledged records, and no
 leader may lack them.
 
 One in ten seeds goes *beyond* the budget: any disk may be spoilt, also those with metadata. In these runs only two
@@ -20,6 +20,7 @@ things are checked: consumers never read records that no producer sent, and the 
 
 from __future__ import annotations
 
+from ..actors.broker.log_directories import key_of
 from ..actors.metadata.internal_topics import INTERNAL_TOPICS
 from .fault_budget import METADATA, Budget
 from .state_views import PartitionStateView
@@ -99,9 +100,17 @@ class ClusterBudget(Budget):
         others = any(f"b{broker}" not in spoilt for broker in eligible) or not eligible
         return others and sum(f"b{broker}" in spoilt for broker in state.isr) < least
 
-    def spoilt(self, host: str) -> None:
+    def spoilt(self, host: str, path: str = "", for_us: int = 0) -> None:
+        self._count_as_spoilt(host)
+        world, directories = self._run.world, [path.partition("/")[0]]
+        if path and "/" not in path:  # a checkpoint has a line for each log
+            names = (name.rstrip("/") for name in world.hosts[host].disk.list(""))
+            directories = [name for name in names if key_of(name)]
+        for directory in directories:
+            self._run.oracle.lossy.add(host, directory, world.now + for_us)
+
+    def _count_as_spoilt(self, host: str) -> None:
         self._spoilt.add(host)
-        self._run.oracle.lossy.add(host)
         if self._run.swarm.beyond:
             self._run.oracle.lossy_voters.add(host)
 
@@ -135,6 +144,8 @@ class ClusterBudget(Budget):
         return all(number in brokers and brokers[number].epoch > epoch for number, epoch in self._replaced.items())
 
     def replaced(self, host: str) -> None:
+        self._count_as_spoilt(host)
+        self._run.oracle.lossy.disk_replaced(host)
         if host in self._run.machines.brokers:
             known = self._run.metadata.brokers.get(int(host[1:]))
             self._replaced[int(host[1:])] = known.epoch if known is not None else -1

@@ -25,7 +25,7 @@ from random import Random
 
 from ..actors.messages.envelope import Partition
 from .invariants.replica_logs import ReplicaLog
-from .state_views import images_of, raft_of, replicas_of, shards_of, transaction_shards
+from .state_views import images_of, is_active, raft_of, replicas_of, shards_of, transaction_shards
 from .workload import Run
 from .world import Micros
 
@@ -105,9 +105,7 @@ class Convergence:
     def controller_active(self) -> bool:
         """L1: Return whether a controller is active."""
         hosts = (self._run.world.hosts[name] for name in self._run.machines.controllers.values())
-        return any(
-            getattr(host.node.actors.get("controller"), "active", False) for host in hosts if host.node is not None
-        )
+        return any(map(is_active, hosts))
 
     def brokers_unfenced(self) -> bool:
         """L2: Return whether all running brokers are registered and unfenced."""

@@ -21,8 +21,8 @@ class Budget:
         """Return whether flushed data in this file or directory may be damaged or lost."""
         return False
 
-    def spoilt(self, host: str) -> None:
-        """Note that flushed data on this host was damaged."""
+    def spoilt(self, host: str, path: str = "", for_us: int = 0) -> None:
+        """Note that a fault damages flushed data for this time: in a file or directory, or anywhere on the disk."""
 
     def may_wipe(self, host: str) -> bool:
         """Return whether this host may restart with an empty, newly formatted disk."""

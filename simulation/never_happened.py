@@ -18,7 +18,7 @@ PREMISES = (
     "FRESH", "GROW", "PLAN", "ROOM", "L7", "L11", "G1", "G2", "G3", "G4", "G5", "G6", "G7", "G8", "G9", "GL2",
     "T1", "T1 offsets", "T1 partitions", "T1 whole", "T2", "T3", "T4", "T4 zombie", "T5", "T6", "T6 fenced", "T7", "T9",
     "T10", "V1 late EndTxn", "V1 late TxnOffsetCommit", "ABORTED", "LSO", "LSO behind", "READ", "READ compacted",
-    "K1", "LEVEL", "LOST", "REPORTED",
+    "EXPLAINED", "K1", "LEVEL", "LOST", "REPORTED",
 )  # fmt: skip
 """Every name that a checker gives to `premise`. A test compares this list with the source."""
 

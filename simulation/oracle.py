@@ -19,6 +19,7 @@ from typing import ClassVar, NamedTuple, NoReturn
 from ..actors.kernel import Address, Event, Message
 from ..actors.messages.envelope import Envelope
 from ..storage.disk.memory import MemoryDisk
+from .lossy_logs import LossyLogs
 from .world import Host, World
 
 
@@ -104,8 +105,8 @@ class Oracle:
         self.checkers = list(checkers)
         self.premises: Counter[str] = Counter()  # how often the condition of each invariant was true
         self.events: Counter[str] = Counter()  # the number of events that actors emitted, by kind
-        self.lossy: set[str] = set()  # hosts with a damaged disk, which may have lost flushed data
-        self.lossy_voters: set[str] = set()  # hosts that may have lost flushed metadata too
+        self.lossy = LossyLogs()
+        self.lossy_voters: set[str] = set()  # hosts that may have lost flushed metadata
         self._world: World | None = None
         self._looked = (-1, "")  # the step and the host that the checkers saw last
         for checker in self.checkers:

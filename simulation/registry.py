@@ -54,20 +54,21 @@ def families(run: RunView) -> list[Checker]:
     """Return the checkers that only some workloads need. They run after `quorum`, `metadata`, `copies`, `leaders` and
     `judge` of the run, and may use the results of these.
     """
+    groups = GroupsChecker(run)
     return [
         ReassignmentsChecker(run.metadata),
         SnapshotsChecker(),
-        GroupsChecker(run),
+        groups,
         LogContentsChecker(run),
         *[LevelsChecker(run)] * ("levels" in run.swarm.workloads),
         KafkaConnectionsChecker(),
-        *(_of_transactions(run) if "transactions" in run.swarm.workloads else ()),
+        *(_of_transactions(run, groups) if "transactions" in run.swarm.workloads else ()),
     ]
 
 
-def _of_transactions(run: RunView) -> list[Checker]:
+def _of_transactions(run: RunView, groups: GroupsChecker) -> list[Checker]:
     coordinators = TransactionCoordinatorsChecker(run)
-    transactions = TransactionsChecker(run, coordinators)
+    transactions = TransactionsChecker(run, coordinators, groups)
     return [coordinators, transactions, CommittedReadsChecker(transactions)]
 
 

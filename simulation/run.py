@@ -33,6 +33,7 @@ from .cluster_budget import LEAST_WORK, ClusterBudget
 from .convergence import GL2_S, L1_S, L2_S, L3_S, Convergence, can_do_without, leavers, quiet_restarts, somebody_leaves
 from .fault import Fault
 from .history import Op
+from .internal_failures import InternalFailuresChecker
 from .invariants.check_quorum import CheckQuorumChecker
 from .invariants.clients import ClientsChecker
 from .invariants.leaders import LeadersChecker
@@ -131,6 +132,7 @@ class Simulation:
             self.leaders,
             self.judge,
             LogRecoveryChecker(),
+            InternalFailuresChecker(self.steps),
         ]
         self.beyond = BeyondChecker()
         self.oracle = Oracle([self.beyond] if swarm.beyond else [*checkers, *families(self)])

@@ -91,7 +91,7 @@ class Story(NullObserver):
         """Remember the names of topics as soon as any node knows them."""
         for host in world.hosts.values():
             for _, image in images_of(host):
-                for topic_id, topic in getattr(image, "topics", {}).items():
+                for topic_id, topic in image.topics.items():
                     self._names.setdefault(topic_id, topic.name)
 
     # --- Formatting values ---

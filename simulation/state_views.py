@@ -1,6 +1,7 @@
 """The parts of the actors' state that the checkers read, and the flushed content of a disk.
 
 These are protocols, so that tests can give a checker an invented state, and the actors do not depend on the checkers.
+No field is read with a default: after a renaming the run must fail, and not pass without its check.
 """
 
 from __future__ import annotations
@@ -8,14 +9,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol, cast
 
+from ..actors.broker.broker import Broker
+from ..actors.controller.controller import Controller
 from ..actors.groups.coordinator_shard import GroupCoordinatorShard
 from ..actors.groups.group_coordinator import GroupCoordinator
 from ..actors.groups.topics import Topics
+from ..actors.kernel import Actor
 from ..actors.messages.envelope import Partition, TopicId
 from ..actors.metadata.internal_topics import partition_of
+from ..actors.metadata.state import PartitionState
 from ..actors.quorum.config import RaftConfig
 from ..actors.quorum.state import QuorumState
 from ..actors.quorum.state import read as read_quorum_state
+from ..actors.replication.replica import PartitionLeaderRole
 from ..actors.transactions.coordinator import TransactionCoordinator
 from ..actors.transactions.shard import TransactionShard
 from ..storage.disk.memory import MemoryDisk
@@ -30,7 +36,10 @@ class EpochLogView(LogView, Protocol):
     """A log with the end of its flushed data and its epoch cache."""
 
     epochs: LeaderEpochCache
+    directory: str
 
+    @property
+    def compacted(self) -> bool: ...
     @property
     def durable_end(self) -> int: ...
     @property
@@ -87,6 +96,10 @@ class PartitionStateView(Protocol):
     def partition_epoch(self) -> int: ...
     @property
     def pristine(self) -> bool: ...
+    @property
+    def target(self) -> tuple[int, ...]: ...
+    @property
+    def adding(self) -> tuple[int, ...]: ...
 
 
 class BrokerStateView(Protocol):
@@ -100,6 +113,8 @@ class BrokerStateView(Protocol):
     def fenced(self) -> bool: ...
     @property
     def stopping(self) -> bool: ...
+    @property
+    def draining(self) -> bool: ...
 
 
 class TopicStateView(Protocol):
@@ -123,6 +138,7 @@ class ImageView(Protocol):
     @property
     def topics(self) -> Mapping[TopicId, TopicStateView]: ...
     def state_hash(self) -> object: ...
+    def min_insync(self, state: PartitionState) -> int: ...
 
 
 class ProgressView(Protocol):
@@ -160,6 +176,8 @@ class ReplicaView(Protocol):
     """The fields of `actors.replication.replica.Replica` that the checkers read."""
 
     @property
+    def topic(self) -> str: ...
+    @property
     def log(self) -> EpochLogView: ...
     @property
     def hw(self) -> int: ...
@@ -171,44 +189,53 @@ class ReplicaView(Protocol):
     def damaged(self) -> str: ...
 
 
+def _actor(host: Host, name: str) -> Actor | None:
+    return None if host.node is None else host.node.actors.get(name)
+
+
+def _controller_of(host: Host) -> Controller | None:
+    return cast("Controller | None", _actor(host, "controller"))
+
+
+def broker_of(host: Host) -> Broker | None:
+    """Return a host's running broker, or None."""
+    return cast("Broker | None", _actor(host, "broker"))
+
+
 def raft_of(host: Host) -> RaftView | None:
     """Return the Raft state of a host's running controller, or None."""
-    node = host.node
-    actor = node.actors.get("controller") if node is not None else None
-    return cast("RaftView | None", getattr(actor, "raft", None))
+    controller = _controller_of(host)
+    return None if controller is None else cast("RaftView", controller.raft)
+
+
+def is_active(host: Host) -> bool:
+    """Return whether a host runs the active controller."""
+    controller = _controller_of(host)
+    return controller is not None and controller.active
 
 
 def images_of(host: Host) -> list[tuple[str, ImageView]]:
     """Return the metadata images of a host's running actors, with the names of the actors."""
-    found: list[tuple[str, ImageView]] = []
-    if host.node is None:
-        return found
-    actors = host.node.actors
-    for name in ("controller", "broker"):
-        image = getattr(actors.get(name), "image", None)
-        if image is not None:
-            found.append((name, cast("ImageView", image)))
-    return found
+    actors = (("controller", _controller_of(host)), ("broker", broker_of(host)))
+    return [(name, cast("ImageView", actor.image)) for name, actor in actors if actor is not None]
 
 
 def replicas_of(host: Host) -> Mapping[Partition, ReplicaView]:
     """Return the open replicas of a host's running broker."""
-    broker = host.node.actors.get("broker") if host.node is not None else None
-    replicas = getattr(broker, "replicas", None)
-    return cast("Mapping[Partition, ReplicaView]", getattr(replicas, "open", replicas) or {})
+    broker = broker_of(host)
+    return {} if broker is None else cast("Mapping[Partition, ReplicaView]", broker.replicas)
 
 
 def broker_epoch_of(host: Host) -> int:
     """Return the broker epoch that a host's running broker knows, or -1."""
-    broker = host.node.actors.get("broker") if host.node is not None else None
-    return cast("int", getattr(broker, "broker_epoch", -1))
+    broker = broker_of(host)
+    return -1 if broker is None else broker.broker_epoch
 
 
 def leading_of(replica: ReplicaView) -> LeadingView | None:
     """Return the leader role of a replica, or None if it does not lead."""
     role = replica.role
-    # This checks the class, because reading the property of the role would compute the ISR.
-    return cast("LeadingView", role) if hasattr(type(role), "maximal_isr") else None
+    return cast("LeadingView", role) if isinstance(role, PartitionLeaderRole) else None
 
 
 class DurableReader:
@@ -280,19 +307,19 @@ class CoordinatorView:
 
 def shards_of(host: Host) -> Mapping[Partition, GroupCoordinatorShard]:
     """Return the partitions of `__consumer_offsets` that a host's running broker coordinates."""
-    actor = host.node.actors.get("groups") if host.node is not None else None
-    return cast("Mapping[Partition, GroupCoordinatorShard]", getattr(actor, "shards", {}))
+    actor = cast("GroupCoordinator | None", _actor(host, "groups"))
+    return {} if actor is None else actor.shards
 
 
 def transaction_shards(host: Host) -> Mapping[Partition, TransactionShard]:
     """Return the partitions of `__transaction_state` that a host's running broker coordinates."""
-    actor = None if host.node is None else host.node.actors.get("transactions")
+    actor = _actor(host, "transactions")
     return actor.shards if isinstance(actor, TransactionCoordinator) else {}
 
 
 def looking_at(host: Host, partition: Partition) -> set[str]:
     """Return the groups whose assignment the coordinator will soon check, because topics have changed."""
-    actor = host.node.actors.get("groups") if host.node is not None else None
+    actor = _actor(host, "groups")
     return actor.looking_at(partition) if isinstance(actor, GroupCoordinator) else set()
 
 

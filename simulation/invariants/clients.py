@@ -155,7 +155,7 @@ class ClientsChecker(Checker):
         state, copy = self.metadata.partitions.get(partition), self.copies.member(member, partition)
         if state is None or copy is None:
             return True
-        return member in (*state.isr, *state.elr) and self.copies.judged(world.hosts[copy.host], member)
+        return member in (*state.isr, *state.elr) and self.copies.judged(world.hosts[copy.host], member, copy)
 
     def _everywhere(self, copy: ReplicaLog, isr: Sequence[int], acked: AckedBatch, what: str) -> None:
         """Check that the leader and all in-sync replicas have an acknowledged batch.
@@ -173,7 +173,7 @@ class ClientsChecker(Checker):
             self.violated("P8", f"{what}, where its log has {line}")
         for member in isr:
             other = self.copies.member(member, copy.partition)
-            if other is None or other.host in self.oracle.lossy:
+            if other is None or self.copies.lossy(other):
                 continue
             has = other.durable if self.fsync else other.mirror.end
             expired = acked.base < other.mirror.begin and ends.get(line.end) == line.chain
@@ -198,9 +198,7 @@ class ClientsChecker(Checker):
                 if line is None and not self.copies.seen(part.partition):
                     continue
                 self.premise("P21")
-                compacted = getattr(
-                    replica.log, "compacted", False
-                )  # `log_contents` checks the records of compacted logs
+                compacted = replica.log.compacted  # `log_contents` checks the records of compacted logs
                 reported = (header.next_offset, line.crc if compacted and line is not None else header.crc)
                 if line is None or (line.end, line.crc) != reported:
                     self.violated("P21", f"{where}, where {line} is committed")

@@ -16,9 +16,9 @@ from .replica_logs import ReplicaLog
 from .run_view import RunView
 
 
-def damage_ignored(run: RunView, host: str) -> AbstractContextManager[None]:
-    """End a block silently if it cannot read a log on a disk that a fault has damaged."""
-    return suppress(*(CorruptLog, StorageError, InvalidBatch) if host in run.oracle.lossy else ())
+def damage_ignored(run: RunView, copy: ReplicaLog) -> AbstractContextManager[None]:
+    """End a block silently if it cannot read a log that a fault has damaged."""
+    return suppress(*(CorruptLog, StorageError, InvalidBatch) if run.copies.lossy(copy) else ())
 
 
 class CommittedBatches:
@@ -33,7 +33,7 @@ class CommittedBatches:
     def new(self, copy: ReplicaLog) -> Iterator[tuple[bytes, BatchHeader, list[Record]]]:
         """Return the batches of the partition that were committed since the last call."""
         partition = copy.partition
-        with damage_ignored(self._run, copy.host):
+        with damage_ignored(self._run, copy):
             self._store(copy)
         for line in self._run.copies.history(partition).order[self._given[partition] :]:
             batch = self._stored.get((partition, line.base, line.epoch))

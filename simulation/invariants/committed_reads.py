@@ -77,8 +77,9 @@ class CommittedReadsChecker(Checker):
         if chunk.hw > log.end:
             return
         if any(chunk.first <= record.offset < chunk.next for span in log.open.values() for record in span.records):
-            if self.oracle.lossy:  # a native consumer does not pass the high watermark on
-                return
+            copies = self._run.copies
+            if any(copies.lossy(copy) for copy in copies.copies.values() if copy.directory == log.name):
+                return  # a native consumer does not pass the high watermark on
             self.violated("READ", f"a consumer of {log.name} went to {chunk.next}, past an open transaction")
         for record in records:
             self.premise("READ")
@@ -103,7 +104,7 @@ class CommittedReadsChecker(Checker):
             if self._run.metadata.topics[partition.topic] != TABLE or copy.log is None or copy.blind:
                 continue
             stored, log = cast("Log", copy.log), self._transactions.log((TABLE, partition.index))
-            with damage_ignored(self._run, host):
+            with damage_ignored(self._run, copy):
                 offsets = _offsets(stored) & log.visible.keys()
                 who = f"{log.name} on {host}"
                 self._complete(who, log, range(stored.start, stored.end), offsets, compacted=True)

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from typing import NamedTuple
+from typing import NamedTuple, Protocol, cast
 
 from ...actors.clients.group_consumer import GroupConsumerActor
 from ...actors.errors import ErrorCode
@@ -96,6 +96,12 @@ def _may_commit(member: Member, request: CommitOffsets) -> bool:
     return {Partition(*new.partition) for new in request.offsets} <= kept & (member.assigned | member.revoking)
 
 
+class _Deliveries(Protocol):
+    """The field of `workloads.groups.GroupsWorkload` that the checker reads."""
+
+    delivered: dict[tuple[str, int], list[tuple[int, int]]]
+
+
 class GroupsChecker(Checker):
     """Watches coordinators, members, and the messages between them."""
 
@@ -106,6 +112,7 @@ class GroupsChecker(Checker):
 
     def __init__(self, run: RunView) -> None:
         self.run = run
+        self.expired: set[tuple[str, Partition]] = set()  # by group: offsets that a coordinator has let expire
         # how much of each log was checked, and whether the coordinator had loaded it
         self._looked: dict[Seen, tuple[int, bool]] = {}
         # the latest leader epoch in which a coordinator has loaded its partition
@@ -130,8 +137,8 @@ class GroupsChecker(Checker):
     # --- Messages ---
 
     def delivered(self, world: World, target: str, envelope: Envelope) -> None:
-        body = envelope.body
-        place = (envelope.sender, int(envelope.incarnation), target, getattr(body, "id", -1))
+        body = cast("CommitOffsets | FetchOffsets | GroupHeartbeat", envelope.body)
+        place = (envelope.sender, int(envelope.incarnation), target, body.id)
         if type(body) is CommitOffsets:
             # a repeated request may be valid by now, even if the first one was not
             if self._committing.get(place, (body, "new"))[1]:
@@ -232,13 +239,14 @@ class GroupsChecker(Checker):
         for partition, acked in fetch.acked.items():
             if fetch.partitions is not None and partition not in fetch.partitions:
                 continue
-            if partition not in answered and self.run.swarm.workloads["groups"]["retention_ms"]:
-                continue  # the offset may have expired
+            expired = (fetch.group, partition) in self.expired
+            if partition not in answered and expired:
+                continue
             self.premise("G6")
             kept = answered.get(partition)
             what = f"{source} told {kept} of {fetch.group} ({partition.index}), acknowledged is {acked}"
             if kept is None or kept.offset < 0:
-                if not self.run.swarm.workloads["groups"]["retention_ms"]:
+                if not expired:
                     self.violated("G6", what)
                 continue
             known = self._commits.get((fetch.group, partition), [])
@@ -414,11 +422,13 @@ class GroupsChecker(Checker):
         members = shard.members(name)
         if members:
             self.violated("G7", f"{len(partitions)} offsets of {name} were forgotten, which has {members} members")
+        if self.run.swarm.workloads.get("groups", {}).get("retention_ms"):
+            self.expired.update((name, partition) for partition in partitions)
 
     def _delivered(self, shard: GroupCoordinatorShard, name: str, partition: Partition, value: OffsetValue) -> None:
         """G9: Check that all records below a committed offset were delivered to a member."""
-        workload = self.run.workloads.get("groups")
-        ranges = getattr(workload, "delivered", {}).get((shard.topics.name(partition.topic), partition.index), [])
+        workload = cast("_Deliveries", self.run.workloads["groups"])
+        ranges = workload.delivered.get((shard.topics.name(partition.topic), partition.index), [])
         self.premise("G9")
         low, high = ranges[0] if ranges else (0, 0)
         if value.offset > 0 and not (low <= 0 and value.offset <= high):

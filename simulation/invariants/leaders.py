@@ -75,7 +75,7 @@ class LeadersChecker(Checker):
     def _touched(self) -> list[Partition]:
         """Return the partitions whose eligible replicas, committed records or logs have just changed."""
         found = {copy.partition for copy in self.copies.changed if copy.fresh or copy.moved[1] > copy.moved[0]}
-        found |= {state.partition for _, state in self.metadata.changed if hasattr(state, "partition")}
+        found |= {state.partition for _, state in self.metadata.changed}
         return sorted(found)
 
     # --- Leaders ---
@@ -193,7 +193,7 @@ class LeadersChecker(Checker):
     # --- Replicas that may become leaders ---
 
     def _joined(self, before: PartitionStateView | None, state: PartitionStateView) -> None:
-        if before is None or before.leader_epoch != state.leader_epoch or not hasattr(state, "partition"):
+        if before is None or before.leader_epoch != state.leader_epoch:
             return
         partition: Partition = state.partition
         start = self.starts.get((partition, state.leader_epoch))
@@ -223,7 +223,7 @@ class LeadersChecker(Checker):
                 continue
             host = world.hosts[copy.host]
             open_here = partition in replicas_of(host) and copy.life == host.life
-            if not open_here or not self.copies.judged(host, number):
+            if not open_here or not self.copies.judged(host, number, copy):
                 continue
             self.premise("P5")
             if copy.mirror.chain_below(end) != chain:

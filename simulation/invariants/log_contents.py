@@ -22,7 +22,7 @@ from bisect import bisect_right, insort
 from collections.abc import Iterator
 from contextlib import suppress
 from operator import attrgetter
-from typing import NamedTuple, Protocol, cast
+from typing import NamedTuple, cast
 
 import msgspec
 
@@ -43,7 +43,7 @@ from ...storage.log.recovery import read_start
 from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers
 from ...storage.records.markers import Marker, decode_marker, in_transaction
 from ..oracle import Checker
-from ..state_views import DurableReader, ReplicaView, images_of, leading_of, replicas_of
+from ..state_views import DurableReader, ReplicaView, broker_of, images_of, leading_of, replicas_of
 from ..world import EPOCH_WALL_MS, Host, World
 from .replica_logs import ReplicaLog, ReplicaLogsChecker
 from .run_view import RunView
@@ -55,13 +55,6 @@ _BASE_AND_SIZE = attrgetter("base", "size")
 
 WATCHED = {"expiring": "expiring", "table": "table", "balances": "transactions"}
 """The topics whose records are stored, and their workloads."""
-
-
-class CleanerView(Protocol):
-    """The fields of `actors.broker.cleaner.Cleaner` that this module reads."""
-
-    _cleaning: LogCompaction | None
-    _replica: ReplicaView | None
 
 
 class Contents(msgspec.Struct):
@@ -183,12 +176,12 @@ class LogContentsChecker(Checker):
     def handled(self, world: World, host: Host) -> None:
         replicas = replicas_of(host)
         for copy in self.copies.changed:
-            topic = getattr(replicas.get(copy.partition) or self.copies.closed.get(copy.partition), "topic", "")
+            topic = (replicas.get(copy.partition) or self.copies.closed[copy.partition]).topic
             if topic in WATCHED:
                 self._names[topic, copy.partition.index] = copy.partition
                 self._remember(copy, world)
         for partition, replica in replicas.items():
-            if getattr(replica, "topic", "") in WATCHED and host.name not in self.oracle.lossy:
+            if replica.topic in WATCHED and not self.oracle.lossy.covers(host.name, replica.log.directory):
                 self._judge(world, host, partition, replica)
         self._bound(host)
 
@@ -215,8 +208,8 @@ class LogContentsChecker(Checker):
     # --- Compaction ---
 
     def _bound(self, host: Host) -> None:
-        broker = host.node.actors.get("broker") if host.node is not None else None
-        cleaner = cast("CleanerView | None", getattr(broker, "cleaner", None))
+        broker = broker_of(host)
+        cleaner = None if broker is None else broker.cleaner
         cleaning = None if cleaner is None else cleaner._cleaning
         if cleaning is self._cleanings.get(host.name):
             return
@@ -284,7 +277,7 @@ class LogContentsChecker(Checker):
         self.premise("P25 marker" if marker else "P25 tombstone")
         if record.offset >= log.purged:
             self.violated("P25", f"{_at(host, log)} lacks the tombstone or marker {record}, but says {log.purged}")
-        settings = self.run.swarm.workloads.get(WATCHED[getattr(replicas_of(host)[partition], "topic", "")])
+        settings = self.run.swarm.workloads.get(WATCHED[replicas_of(host)[partition].topic])
         retention = 0 if settings is None else settings["delete_retention_ms"]
         assert isinstance(retention, int)
         if "wall_jump" not in self.run.swarm.weights and world.now - contents.since[record.offset] < retention * 990:
@@ -363,7 +356,7 @@ class LogContentsChecker(Checker):
         state = dict(images_of(world.hosts[source]))["broker"].partitions.get(partition)
         for number in leading.isr if state is None else state.isr:
             broker = self.run.metadata.brokers.get(number)
-            if broker is None or broker.endpoint in self.oracle.lossy:
+            if broker is None or self.oracle.lossy.covers(broker.endpoint, directory):
                 continue
             disk = world.hosts[broker.endpoint].disk
             assert isinstance(disk, MemoryDisk)
@@ -422,7 +415,7 @@ class LogContentsChecker(Checker):
                 log = cast("Log", copy.log)
                 known = max(contents.records, default=-1) + 1
                 # A damaged disk may have bits that nobody has read yet. But a log that can be read must be right.
-                lossy = copy.host in self.oracle.lossy
+                lossy = self.copies.lossy(copy)
                 with suppress(*(CorruptLog, StorageError) if lossy else ()):
                     self._ends(world.hosts[copy.host], log, contents, self._read(log).records, min(log.end, known))
                 if not lossy:

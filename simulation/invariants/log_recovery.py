@@ -21,12 +21,10 @@ class LogRecoveryChecker(Checker):
     def at_rest(self, world: World) -> None:
         for name in sorted(world.hosts):
             host = world.hosts[name]
-            if name in self.oracle.lossy:
-                continue
             for partition, replica in sorted(replicas_of(host).items()):
-                directory = getattr(replica.log, "directory", "")
+                directory = replica.log.directory
                 key = key_of(directory)
-                if key is None:
+                if key is None or self.oracle.lossy.covers(name, directory):
                     continue
                 points = read_offsets(host.disk, RECOVERY_POINTS).offsets or {}
                 starts = read_offsets(host.disk, LOG_STARTS).offsets or {}

@@ -13,13 +13,16 @@ when it changes, because nodes update their images in place.
 
 from __future__ import annotations
 
+from typing import cast
+
 from ...actors.errors import ErrorCode
 from ...actors.messages.brokers import Registered
 from ...actors.messages.envelope import Envelope, Partition, TopicId
 from ...actors.messages.leadership import Leadership, LeadershipUpdate
 from ...actors.messages.metadata import MetadataRange, MetadataUpdate
+from ...actors.metadata.state import PartitionState
 from ..oracle import Checker
-from ..state_views import BrokerStateView, ImageView, PartitionStateView, images_of, raft_of
+from ..state_views import BrokerStateView, ImageView, PartitionStateView, images_of, is_active, raft_of
 from ..world import Host, World
 from .quorum import QuorumChecker
 
@@ -69,7 +72,7 @@ class MetadataChecker(Checker):
             if self._hashes.setdefault(image.end, digest) != digest:
                 self.violated("R5", f"{actor} of {host.name} has another state at metadata {image.end} than others")
         raft = raft_of(host)
-        if actor == "controller" and raft is not None and getattr(_controller(host), "active", False):
+        if actor == "controller" and raft is not None and is_active(host):
             self.premise("R11")
             if image.end <= raft.epoch_start:
                 self.violated("R11", f"{host.name} is active at {image.end}, its epoch begins at {raft.epoch_start}")
@@ -83,9 +86,7 @@ class MetadataChecker(Checker):
             if before is state:
                 continue
             self.changed.append((before, state))
-            min_insync = getattr(image, "min_insync", None)
-            if min_insync is not None:
-                self.min_insync[partition] = min_insync(state)
+            self.min_insync[partition] = image.min_insync(cast("PartitionState", state))
             if before is not None:
                 self._step(partition, before, state)
         for number, broker in sorted(image.brokers.items()):
@@ -117,7 +118,7 @@ class MetadataChecker(Checker):
             self.violated("P19", f"leader {state.leader} is not in sync: {state}")
         if not isr | elr <= replicas or isr & elr:
             self.violated("P19", f"ISR and ELR must be apart, among the replicas: {state}")
-        min_insync = self.min_insync.get(getattr(state, "partition", None) or Partition("", -1))  # type: ignore[arg-type]
+        min_insync = self.min_insync.get(state.partition)
         if min_insync is not None and len(isr) >= min_insync and elr:
             self.violated("P19", f"ISR suffices, yet an ELR is kept: {state}")
         out = [number for number in sorted(isr) if number in self.brokers and self.brokers[number].fenced]
@@ -140,7 +141,3 @@ class MetadataChecker(Checker):
             if end > self.quorum.true_hw:
                 what = f"{source} shows metadata up to {end} in {type(body).__name__}"
                 self.violated("R10", f"{what}, committed is {self.quorum.true_hw}")
-
-
-def _controller(host: Host) -> object:
-    return host.node.actors.get("controller") if host.node is not None else None

@@ -11,21 +11,10 @@ L7     At the end of a run, no move is unfinished.
 
 from __future__ import annotations
 
-from typing import Protocol, cast
-
 from ..oracle import Checker
 from ..state_views import PartitionStateView
 from ..world import Host, World
 from .metadata import MetadataChecker
-
-
-class MovingView(PartitionStateView, Protocol):
-    """The fields of `actors.metadata.state.PartitionState` that describe a move."""
-
-    @property
-    def target(self) -> tuple[int, ...]: ...
-    @property
-    def adding(self) -> tuple[int, ...]: ...
 
 
 class ReassignmentsChecker(Checker):
@@ -38,16 +27,16 @@ class ReassignmentsChecker(Checker):
 
     def handled(self, world: World, host: Host) -> None:
         for before, state in self.metadata.changed:
-            if before is not None and hasattr(state, "target"):
-                self._step(cast("MovingView", before), cast("MovingView", state))
+            if before is not None:
+                self._step(before, state)
 
     def at_rest(self, world: World) -> None:
         for partition, state in sorted(self.metadata.partitions.items()):
             self.premise("L7")
-            if getattr(state, "target", ()):
+            if state.target:
                 self.violated("L7", f"partition {partition.index} still moves: {state}")
 
-    def _step(self, before: MovingView, state: MovingView) -> None:
+    def _step(self, before: PartitionStateView, state: PartitionStateView) -> None:
         gone = set(before.replicas) - set(state.replicas)
         new = set(state.replicas) - set(before.replicas)
         if gone:
@@ -62,7 +51,7 @@ class ReassignmentsChecker(Checker):
             if state.replicas != original and not set(state.replicas) <= set(state.isr):
                 self.violated("PLAN", f"{before} ended as {state}")
 
-    def _taken_away(self, before: MovingView, state: MovingView, gone: set[int]) -> None:
+    def _taken_away(self, before: PartitionStateView, state: PartitionStateView, gone: set[int]) -> None:
         self.premise("FRESH")
         if state.leader_epoch <= before.leader_epoch:
             self.violated("FRESH", f"{sorted(gone)} were taken from {before} in the same leader epoch: {state}")

@@ -2,7 +2,7 @@
 
 P1       Two batches with the same offset and leader epoch are equal.
 P2       If two logs have the same batch, all batches before it are equal too.
-P3       All replicas have the same records below their high watermarks. A replica that starts with a damaged disk and
+P3       All replicas have the same records below their high watermarks. A replica that starts with a damaged log and
          outside the ISR is compared only when its high watermark rises: the disk may have lost a truncation.
 P9       The log start offset is at most the high watermark, and the high watermark is at most the end of the log.
 P10      A leader's high watermark never decreases within its epoch.
@@ -37,6 +37,7 @@ class ReplicaLog(msgspec.Struct, eq=False):
     host: str
     partition: Partition
     mirror: LogMirror
+    directory: str = ""
     life: int = 0  # which of the host's successive processes it was
     key: tuple[int, ...] = ()  # a summary of the state, to skip the check if nothing has changed
     hw: int = 0
@@ -113,17 +114,19 @@ class ReplicaLogsChecker(Checker):
         broker = self.metadata.brokers.get(number)
         return self.copies.get((broker.endpoint, partition)) if broker is not None else None
 
-    def judged(self, host: Host, number: int) -> bool:
-        """Return whether the host runs the registered process of this broker, with an undamaged disk. Other hosts may
-        lack records.
+    def lossy(self, copy: ReplicaLog) -> bool:
+        """Return whether a fault may have taken flushed data from this replica."""
+        return self.oracle.lossy.covers(copy.host, copy.directory)
+
+    def judged(self, host: Host, number: int, copy: ReplicaLog) -> bool:
+        """Return whether the host runs the registered process of this broker, and its log is undamaged. Other replicas
+        may lack records.
         """
+        return self._is_registered(host, number) and not self.lossy(copy)
+
+    def _is_registered(self, host: Host, number: int) -> bool:
         broker = self.metadata.brokers.get(number)
-        return (
-            broker is not None
-            and broker.endpoint == host.name
-            and broker_epoch_of(host) == broker.epoch
-            and host.name not in self.oracle.lossy
-        )
+        return broker is not None and broker.endpoint == host.name and broker_epoch_of(host) == broker.epoch
 
     def passed(self) -> None:
         self.changed, self.closed = [], {}
@@ -139,27 +142,39 @@ class ReplicaLogsChecker(Checker):
         for partition, replica in open_here.items():
             copy = here.get(partition)
             if copy is None:
-                copy = ReplicaLog(host.name, partition, LogMirror(self.history(partition).anchors))
+                copy = ReplicaLog(
+                    host.name, partition, LogMirror(self.history(partition).anchors), replica.log.directory
+                )
                 here[partition] = self.copies[host.name, partition] = copy
             copy.replica, log, leading = replica, replica.log, leading_of(replica)
             key: tuple[int, ...] = (life, log.start, log.end, log.recovery_point, replica.hw, replica.leader_epoch)
             if leading is not None:
                 key += (leading.epoch, leading.partition_epoch, len(leading.maximal_isr))
+            if self.lossy(copy):
+                self._follow_repair(world, host, copy, replica)
             if key == copy.key and log is copy.log and leading is copy.leading:
                 continue
             copy.key = key
-            if replica.damaged and host.name in self.oracle.lossy:
+            if replica.damaged and self.lossy(copy):
                 copy.blind = True  # the broker has given the log up, perhaps in the middle of a truncation
                 continue
             try:
                 self._look(host, copy, replica, leading)
             except (CorruptLog, StorageError):
-                if host.name not in self.oracle.lossy:
+                if not self.lossy(copy):
                     raise
                 copy.blind = True  # the disk was damaged on purpose; the log is unreadable until the broker repairs it
                 continue
             copy.blind = False
             self.changed.append(copy)
+
+    def _follow_repair(self, world: World, host: Host, copy: ReplicaLog, replica: ReplicaView) -> None:
+        """The excuse of a log ends when it is in sync again, but not before the checker has seen what it has lost."""
+        state = self.metadata.partitions.get(copy.partition)
+        if replica.log is not copy.log or host.life != copy.life:
+            self.oracle.lossy.opened(host.name, copy.directory, world.now, empty=replica.log.end == 0)
+        elif state is not None and not copy.blind and any(self._is_registered(host, number) for number in state.isr):
+            self.oracle.lossy.in_sync(host.name, copy.directory)
 
     def _closed(self, copy: ReplicaLog, life: int) -> None:
         """A leader may append and commit records, and then go offline in the same input because its disk fails."""
@@ -207,7 +222,7 @@ class ReplicaLogsChecker(Checker):
         if copy.fresh and copy.log is not None and copy.log.recovery_point < copy.claimed:
             # The process died while it truncated its log. It had already lowered the offset that it reports as flushed.
             copy.durable = min(copy.durable, copy.log.recovery_point)
-        if copy.fresh and copy.durable and host.name not in self.oracle.lossy:
+        if copy.fresh and copy.durable and not self.lossy(copy):
             self.premise("DURABLE")
         if copy.blind and log.start > copy.mirror.end:
             history.anchor_at(log.start)
@@ -242,7 +257,7 @@ class ReplicaLogsChecker(Checker):
         copy.moved = (copy.hw, replica.hw)
         copy.leading, copy.leader_epoch, copy.hw = leading, replica.leader_epoch, replica.hw
         if (copy.moved[1] > copy.moved[0] or copy.fresh) and not self._excused(host, copy):
-            whole = leading is not None and not (copy.fresh and host.name in self.oracle.lossy)
+            whole = leading is not None and not (copy.fresh and self.lossy(copy))
             self._committed(copy, history, changed.gone if whole else ())
 
     def _committed_unseen(self, partition: Partition, start: int, history: History) -> None:
@@ -256,7 +271,7 @@ class ReplicaLogsChecker(Checker):
     def _excused(self, host: Host, copy: ReplicaLog) -> bool:
         """Return whether this log was just read from a damaged disk, by a broker outside the ISR."""
         state = self.metadata.partitions.get(copy.partition)
-        if not copy.fresh or host.name not in self.oracle.lossy or copy.leading is not None or state is None:
+        if not copy.fresh or not self.lossy(copy) or copy.leading is not None or state is None:
             return False
         return all(self.metadata.brokers[number].endpoint != host.name for number in state.isr)
 
@@ -279,15 +294,14 @@ class ReplicaLogsChecker(Checker):
 
     def _logical(self, copy: ReplicaLog, log: EpochLogView, history: History) -> LogView:
         """Return the log itself or, if it is compacted, a view of it without compaction."""
-        if not getattr(log, "compacted", False):
+        if not log.compacted:
             return log
         if copy.logical is None or copy.logical[0] is not log:
             copy.logical = (log, UncompactedLog(log, history.order))
         return copy.logical[1]
 
     def _cut(self, host: Host, copy: ReplicaLog, cut: int, removed: tuple[Line, ...], history: History) -> None:
-        undamaged = host.name not in self.oracle.lossy
-        if copy.fresh and cut < copy.durable and undamaged:
+        if copy.fresh and cut < copy.durable and not self.lossy(copy):
             self.violated("DURABLE", f"{_at(copy)} had {copy.durable} durable, and came back with its log cut to {cut}")
         copy.durable = min(copy.durable, cut)
         if copy.fresh:
@@ -298,7 +312,7 @@ class ReplicaLogsChecker(Checker):
         if not lost or state is None:
             return
         for number in sorted({*state.isr, *state.elr}):
-            if self.judged(host, number):
+            if self.judged(host, number, copy):
                 self.violated("P13", f"{_at(copy)} is in {state} and cut its log to {cut}, below {history.true_hw}")
 
     def _grown(self, copy: ReplicaLog, replica: ReplicaView, history: History) -> None:

@@ -2,7 +2,7 @@
 
 The log of a controller must begin at offset 0, or at the end of a snapshot that is flushed on its disk. This check does
 not read the snapshot. If a node loads a wrong snapshot, its state differs from that of the other nodes at the same
-offset, and R5 fails.
+offset, and R5 fails. No fault excuses a host, because damage does not change the names of files.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class SnapshotsChecker(Checker):
         if log is None or self._seen.get(host.name) == (host.life, log.start):
             return
         self._seen[host.name] = (host.life, log.start)
-        if log.start == 0 or not isinstance(host.disk, MemoryDisk) or host.name in self.oracle.lossy:
+        if log.start == 0 or not isinstance(host.disk, MemoryDisk):
             return
         self.premise("R9")
         if log.start not in bases(DurableReader(host.disk)):

@@ -16,7 +16,8 @@
 
 V1 has one exception. Its transactions share an epoch, and EndTxn and TxnOffsetCommit have no sequence number. So if
 such a request arrives after the producer has repeated it and gone on, it acts on a later transaction. The checker sees
-each such arrival, and excuses only the transactions that it concerns.
+each such arrival, and excuses only the transactions that it concerns. A late EndTxn concerns none before the next
+transaction has sent a record, or after it has ended.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from ..state_views import coordinator_of
 from ..transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Identity, Place, Session, Transaction
 from ..world import Host, Micros, World
 from .committed_batches import CommittedBatches
+from .groups import GroupsChecker
 from .run_view import RunView
 from .transaction_coordinators import TransactionCoordinatorsChecker
 from .transaction_log import Span, TransactionLog
@@ -48,8 +50,9 @@ class TransactionsChecker(Checker):
     looks_at = frozenset(("broker",))
     hears = (EndTransaction, CommitOffsetsInTransaction)
 
-    def __init__(self, run: RunView, coordinators: TransactionCoordinatorsChecker) -> None:
+    def __init__(self, run: RunView, coordinators: TransactionCoordinatorsChecker, groups: GroupsChecker) -> None:
         self.run = run
+        self._groups = groups
         self._coordinators = coordinators
         self.logs: dict[Place, TransactionLog] = {}
         self.transactions: dict[str, Transaction] = {}  # by name
@@ -103,7 +106,7 @@ class TransactionsChecker(Checker):
         """T1: The group has returned this committed offset of the input to a member; a negative one if it has none."""
         concerned = [each for each in self.transactions.values() if place in each.offsets]
         if offset < 0:
-            if self._offsets_expire():
+            if self._has_expired(place):
                 self.excused.update(at for each in concerned for at in each.inputs if at[0] == place[1])
             return
         self.premise("T1 offsets")
@@ -119,8 +122,9 @@ class TransactionsChecker(Checker):
         if holder is not session:
             self.violated("T4", f"{holder.name} and {session.name} both have the producer id and epoch {identity}")
 
-    def _offsets_expire(self) -> bool:
-        return bool(self.run.swarm.workloads.get("groups", {}).get("retention_ms"))
+    def _has_expired(self, place: Place) -> bool:
+        topics = self.run.metadata.topics
+        return any((group, topics[of.topic], of.index) == (PIPELINE, *place) for group, of in self._groups.expired)
 
     def _is_excused(self, transaction: Transaction) -> bool:
         return not self.excused.isdisjoint(transaction.inputs)
@@ -135,7 +139,8 @@ class TransactionsChecker(Checker):
         present = series[-1]
         if isinstance(request, EndTransaction):
             lost = any(each.unanswered and each.asked == request.commit for each in series[:-1])
-            if lost and present.asked != request.commit:
+            running = present.sent > 0 and present.told is None and present.fate is None
+            if lost and running and present.asked != request.commit:
                 self.premise("V1 late EndTxn")
                 present.torn = True
                 self.excused.update(present.inputs)
@@ -268,8 +273,12 @@ class TransactionsChecker(Checker):
                 for place, offset in each.offsets.items():
                     positions[place] = max(offset, positions.get(place, 0))
         group = coordinator_of(world, PIPELINE)
-        if group is None or self.excused or self._offsets_expire():
+        if group is None:
             return
         for place, offset in positions.items():
-            if (found := group.committed(PIPELINE, place)) != offset:
+            found = group.committed(PIPELINE, place)
+            if found == offset or (found == -1 and self._has_expired(place)):
+                continue
+            sources = (each for each in self.transactions.values() if each.offsets.get(place, -1) == found >= 0)
+            if not any(self._is_excused(each) for each in sources):
                 self.violated("T1", f"the group has {found} for {place}, and a transaction has committed {offset}")

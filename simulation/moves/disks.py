@@ -102,7 +102,7 @@ class ReadError(Fault, frozen=True):
         if not self.path.startswith(METADATA):
             if not nemesis.budget.may_spoil(self.host, self.path):
                 return False
-            nemesis.budget.spoilt(self.host)
+            nemesis.budget.spoilt(self.host, self.path, self.for_us)
         disk.fail_reads(self.path, self.start, self.end)
         nemesis.world.at(self.for_us, disk.heal_reads)
         return True

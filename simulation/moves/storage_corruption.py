@@ -54,7 +54,7 @@ class BitRot(Fault, frozen=True):
             return False
         if self.path.endswith(LOGS) and self.offset in known_by(disk.peek(self.path)):
             return False
-        nemesis.budget.spoilt(self.host)
+        nemesis.budget.spoilt(self.host, self.path)
         disk.corrupt(self.path, self.offset, self.bit)
         return True
 
@@ -84,7 +84,7 @@ class LostWrite(Fault, frozen=True):
         found = disk.peek(self.other)[:length] if self.other else b""
         if self.path.endswith(LOGS) and passes_for_a_batch(found, disk.peek(self.path), self.offset):
             return False
-        nemesis.budget.spoilt(self.host)
+        nemesis.budget.spoilt(self.host, self.path)
         disk.overwrite(self.path, self.offset, found.ljust(length, b"\0"))
         return True
 
@@ -102,7 +102,7 @@ class LyingDisk(Fault, frozen=True):
     def strike(self, nemesis: Nemesis) -> bool:
         if not nemesis.budget.may_spoil(self.host):
             return False
-        nemesis.budget.spoilt(self.host)
+        nemesis.budget.spoilt(self.host, for_us=self.for_us)
         disk = nemesis.disk(self.host)
         disk.honest = nemesis.budget.honest(self.host)
         disk.lying_fsync = True
@@ -155,7 +155,6 @@ class WipedDisk(Fault, frozen=True):
 
 
 def _replace(nemesis: Nemesis, host: str, content: DiskSnapshot, down_us: Micros) -> None:
-    nemesis.budget.spoilt(host)
     nemesis.budget.replaced(host)
     nemesis.kill(host, down_us)
     nemesis.world.power_loss(host)

@@ -28,7 +28,7 @@ class UnusableFiles(Fault, frozen=True):
         if self.operation == "read":
             if not nemesis.budget.may_spoil(self.host, self.directory):
                 return False
-            nemesis.budget.spoilt(self.host)
+            nemesis.budget.spoilt(self.host, f"{self.directory}/", self.for_us)
         disk.refuse(self.operation, self.directory)
         nemesis.world.at(self.for_us, disk.heal_refusals)
         return True

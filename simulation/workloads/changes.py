@@ -186,11 +186,11 @@ class ChangesWorkload(Workload):
 
     def converged(self) -> str | None:
         states = self.run.metadata.partitions.values()
-        moving = [state for state in states if getattr(state, "target", None)]
+        moving = [state for state in states if state.target]
         if moving:
             return f"{len(moving)} partitions move, {moving[0]}"
         brokers = self.run.metadata.brokers.items()
-        going = {number for number, broker in brokers if getattr(broker, "draining", False)}
+        going = {number for number, broker in brokers if broker.draining}
         most = len(self.brokers) - len(going)
         kept = [state for state in states if not going.isdisjoint(state.replicas) and len(state.replicas) <= most]
         return f"{sorted(going)} are to go, and keep {kept[0]}" if kept else None

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
-from barnabas.simulation import swarm_draw
+from barnabas.actors.events.broker import LogDamaged
+from barnabas.actors.events.controller import BrokerRegisteredEvent
+from barnabas.actors.kernel import Event
+from barnabas.simulation import beyond_budget, swarm_draw
 from barnabas.simulation.beyond_budget import BeyondChecker, missing, settle
 from barnabas.simulation.cluster_budget import LEAST_WORK
 from barnabas.simulation.history import Op
@@ -41,6 +46,46 @@ def test_records_that_are_gone_without_a_word_are_noticed(others: tuple[str, ...
     # seed 441: this fault leaves no trace, so it may have been the cause
     run.steps.append(Step(2, LyingDisk("b1", 1_000_000)))
     assert settle(run, checker) == []
+
+
+@pytest.mark.parametrize(
+    ("event", "explains"),
+    [
+        (LogDamaged(1, "t0-0", cause=""), True),
+        (LogDamaged(1, "t0-1", cause=""), False),
+        (BrokerRegisteredEvent(1, 9, "b1", cause="another data directory"), True),
+        (BrokerRegisteredEvent(2, 9, "b2", cause="another data directory"), False),
+    ],
+)
+def test_a_report_explains_only_the_losses_of_its_own_partitions(
+    event: Event, explains: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run = idle_run(monkeypatch)
+    states = [(f"t0-{index}", SimpleNamespace(leader=index + 1, replicas=(index + 1,))) for index in (0, 1)]
+    monkeypatch.setattr(beyond_budget, "_partitions", lambda world: states)
+    run.history += [
+        Op("p", "send", "t0-0", 1, 2, value="lost", offset=0),
+        Op("r", "poll", "t0-0", 3, 4, read=[(1, "next")], final=True),
+    ]
+    run.steps.append(Step(1, BitRot("b1", "t0-0/0.log", 0, 0)))
+    run.beyond._known = {1, 2}
+    run.beyond.happened(run.world, run.world.hosts["b1"], "b1/broker", event)
+    assert [found.partition(":")[0] for found in settle(run, run.beyond)] == ([] if explains else ["REPORTED"])
+
+
+def test_a_node_that_dies_without_a_reason_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+    run = idle_run(monkeypatch)
+    run.world.hosts["b1"].life = 2
+    assert settle(run, run.beyond) == ["LOUD: b1 died without a word"]
+
+
+def idle_run(monkeypatch: pytest.MonkeyPatch) -> Simulation:
+    """Return a run in which no process ever starts."""
+    run = Simulation(1, Options(shape=Shape(), faults=False, workloads=()))
+    monkeypatch.setattr(run.world, "start", lambda name: None)
+    monkeypatch.setattr(run.workload, "conclude", lambda: None)
+    run.beyond.oracle = run.oracle
+    return run
 
 
 def test_only_what_the_last_reader_has_passed_is_missing() -> None:

@@ -215,17 +215,18 @@ def gl2(calm: Calm) -> None:
     calm.stage.oracle.at_rest(calm.stage.world)
 
 
-FORGERIES: tuple[Callable[[Calm], None], ...] = (
+FORGES: tuple[Callable[[Calm], None], ...] = (
     g1, g2, g3_twice, g3_nobody, g3_unwanted, g4_reached, g4_told, g4_believed, g5_stranger, g5_late, g5_outsider,
     g5_lost, g6_not_written, g6_forgotten, g6_another, g6_again, g7, g8_members, g8_words, g9, gl2,
 )  # fmt: skip
+FORGED = [(forge.__name__.partition("_")[0].upper(), forge) for forge in FORGES]
 
 
-@pytest.mark.parametrize("forge", FORGERIES, ids=lambda forge: forge.__name__)
-def test_a_forged_violation_is_found(forge: Callable[[Calm], None]) -> None:
+@pytest.mark.parametrize(("invariant", "forge"), FORGED, ids=[forge.__name__ for forge in FORGES])
+def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Calm], None]) -> None:
     with pytest.raises(Violation) as found:
         forge(Calm())
-    assert found.value.invariant == forge.__name__.partition("_")[0].upper()
+    assert found.value.invariant == invariant
 
 
 def test_calm_groups_break_no_promise_and_test_most() -> None:

@@ -23,8 +23,10 @@ from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.actors.messages.quorum import Vote, Voted
 from barnabas.actors.metadata.codec import encode_records
 from barnabas.actors.metadata.records import VotersChanged
+from barnabas.actors.metadata.snapshot import write_snapshot
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
+from barnabas.simulation.invariants.snapshots import SnapshotsChecker
 from barnabas.simulation.log_mirror import Line
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import raft_of
@@ -129,6 +131,41 @@ def q3(calm: Calm) -> None:
     seen = calm.sim.quorum.seen[calm.active.name]
     seen.led, seen.key = -1, ()
     calm.look(calm.active)
+
+
+def q2(calm: Calm) -> None:
+    raft: Any = raft_of(calm.active)
+    calm.sim.quorum.sets.changing = True
+    raft.epoch_start = raft.hw
+    raft.log.append(encode_records([VotersChanged(dict([*raft.voters.items()][1:]))]), raft.epoch, 0)
+    calm.look(calm.active)
+
+
+def q4(calm: Calm) -> None:
+    """The log has a new set of voters, which the controller does not count."""
+    raft: Any = raft_of(calm.active)
+    calm.sim.quorum.sets.changing = True
+    raft.log.append(encode_records([VotersChanged(dict([*raft.voters.items()][1:]))]), raft.epoch, 0)
+    calm.look(calm.active)
+
+
+def r9(calm: Calm) -> None:
+    """The damage to the logs of its broker does not excuse the controller."""
+    calm.sim.budget.spoilt(calm.standby.name)
+    raft: Any = raft_of(calm.standby)
+    disk = calm.standby.disk
+    written = write_snapshot(disk, b"", 2, 1)
+    calm.world.run_while(lambda: disk.synced < written, 1_000_000)
+    raft.log.start = 1
+    checker = next(c for c in calm.sim.oracle.checkers if isinstance(c, SnapshotsChecker))
+    checker.handled(calm.world, calm.standby)
+
+
+def reopened(calm: Calm) -> None:
+    """The damage to another log of the host is no excuse."""
+    calm.sim.budget.spoilt(calm.follower.name, "other-0/0.log")
+    calm.replica(calm.follower).log.end += 1
+    calm.sim.oracle.at_rest(calm.world)
 
 
 def r10(calm: Calm) -> None:
@@ -403,8 +440,12 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
     "R6": [r6],
     "R7": [r7_back, r7_majority],
     "R8": [r8],
+    "R9": [r9],
     "Q1": [q1],
+    "Q2": [q2],
     "Q3": [q3],
+    "Q4": [q4],
+    "REOPENED": [reopened],
     "R10": [r10],
     "R11": [r11],
     "R13": [r13],

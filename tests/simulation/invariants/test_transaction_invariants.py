@@ -22,6 +22,9 @@ from barnabas.actors.messages.transactions import (
 )
 from barnabas.actors.transactions import records as stored
 from barnabas.simulation.invariants import transaction_coordinators, transactions
+from barnabas.simulation.invariants.groups import GroupsChecker
+from barnabas.simulation.invariants.replica_logs import ReplicaLog
+from barnabas.simulation.log_mirror import LogMirror
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.transaction_history import INPUT, OUTPUT, PIPELINE, TABLE, Place, Session, Transaction
@@ -43,6 +46,7 @@ class Forge:
         workload = self.run.workloads["transactions"]
         self.checker, self.reads = workload.checker, workload.reads
         [self.coordinators] = [each for each in self.run.oracle.checkers if hasattr(each, "decisions")]
+        [self.groups] = [each for each in self.run.oracle.checkers if isinstance(each, GroupsChecker)]
         self.session = self.start()
 
     def start(self) -> Session:
@@ -133,6 +137,23 @@ def offsets_of_an_aborted_transaction(forge: Forge) -> None:
     forge.begin(THERE, inputs=True)
     forge.mark(THERE, commit=False)
     forge.checker.resumed(HERE, 1)
+
+
+@breaks("T1")
+def a_late_end_arrives_before_the_first_record(forge: Forge) -> None:
+    forge.begin().unanswered = 1
+    one = forge.begin(asked=None)
+    forge.arrives(EndTransaction(1, "id", ID, 0, True))
+    forge.write(HERE, one.record(b"k", b"0 0"))
+    forge.mark(HERE)
+
+
+@breaks("T1")
+def a_late_end_arrives_after_the_abort(forge: Forge) -> None:
+    forge.begin().unanswered = 1
+    forge.checker.told(forge.begin(HERE, asked=False), False)
+    forge.arrives(EndTransaction(1, "id", ID, 0, True))
+    forge.mark(HERE)
 
 
 @breaks("T2")
@@ -329,6 +350,51 @@ def test_a_group_that_lacks_the_offsets_of_a_committed_transaction_is_found(monk
     offsets.clear()
     with pytest.raises(Violation, match=r"T1 .* the group has None"):
         forge.checker.at_rest(forge.run.world)
+
+
+def test_the_last_offset_of_the_group_is_excused_only_if_its_own_transaction_is(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    forge = Forge()
+    monkeypatch.setattr(transactions, "coordinator_of", lambda *_: SimpleNamespace(committed=lambda *_: 1))
+    forge.begin(inputs=True)
+    last = forge.begin(inputs=True)
+    last.inputs, last.offsets, last.told = [(0, 1)], {HERE: 2}, True
+    forge.checker.excused.add((0, 7))
+    with pytest.raises(Violation, match=r"T1 .* the group has 1"):
+        forge.checker.at_rest(forge.run.world)
+    forge.checker.excused.add((0, 0))
+    forge.checker.at_rest(forge.run.world)
+
+
+def test_only_the_offset_that_has_expired_may_be_missing(monkeypatch: pytest.MonkeyPatch) -> None:
+    forge = Forge()
+    monkeypatch.setattr(transactions, "coordinator_of", lambda *_: SimpleNamespace(committed=lambda *_: -1))
+    forge.run.swarm.workloads["groups"] = {"retention_ms": 1}
+    forge.run.metadata.topics[SOMEWHERE.topic] = INPUT
+    forge.begin(inputs=True).told = True
+    forge.groups.expired |= {("another", SOMEWHERE), (PIPELINE, Partition(SOMEWHERE.topic, 1))}
+    forge.checker.resumed(HERE, -1)
+    assert forge.checker.excused == set()
+    with pytest.raises(Violation, match=r"T1 .* the group has -1"):
+        forge.checker.at_rest(forge.run.world)
+    forge.groups._forgotten(SimpleNamespace(members=lambda name: 0), PIPELINE, [SOMEWHERE])
+    forge.checker.at_rest(forge.run.world)
+    forge.checker.resumed(HERE, -1)
+    assert forge.checker.excused == {(0, 0)}
+
+
+def test_only_damage_to_its_own_partition_excuses_a_read_past_an_open_transaction() -> None:
+    forge = Forge()
+    forge.begin(HERE)
+    for index in (0, 1):
+        partition = Partition("topic", index)
+        forge.run.copies.copies["b1", partition] = ReplicaLog("b1", partition, LogMirror({}), f"{INPUT}-{index}")
+    forge.run.budget.spoilt("b1", f"{INPUT}-1/0.log")
+    with pytest.raises(Violation, match="READ"):
+        forge.read(HERE)
+    forge.run.budget.spoilt("b1", f"{INPUT}-0/0.log")
+    forge.read(HERE)
 
 
 def test_a_run_does_not_end_with_a_stuck_producer_an_open_transaction_or_an_input_without_output() -> None:

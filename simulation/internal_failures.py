@@ -1,0 +1,94 @@
+"""Checks invariant EXPLAINED: a node reports an internal failure only if a fault explains it.
+
+A node survives a failed compaction, an unreadable log or a skipped snapshot, and only writes an event. So no other
+check notices a bug that ends in such an event. These faults explain one:
+
+    a full or failing disk       failed writes on that host, while the fault lasts and a little longer
+    unusable files               the same, in the directory of one partition
+    a log that may be damaged    each failure of that log, and records that a follower refuses from it
+    a damaged snapshot           a skipped snapshot on that host, or one that the leader has sent
+
+One failure needs no fault: a compaction ends when its broker deletes the oldest records of this log.
+"""
+
+from __future__ import annotations
+
+from ..actors.events.broker import (
+    BadRecords,
+    CompactionFailed,
+    DirectoryNotRemoved,
+    DiskFilled,
+    LogBegunAnew,
+    LogDamaged,
+    LogQuarantined,
+    ReplicaOffline,
+)
+from ..actors.events.controller import MetadataSnapshotSkipped
+from ..actors.events.groups import CoordinatorFailed
+from ..actors.kernel import Address, Event
+from ..actors.metadata.snapshot import DIRECTORY as SNAPSHOTS
+from ..storage.disk.memory import MemoryDisk
+from .moves.disks import DiskFull
+from .moves.unusable_files import UnusableFiles
+from .oracle import Checker
+from .schedule import Step
+from .state_views import replicas_of
+from .world import Host, Micros, World
+
+REPORTED_US: Micros = 10_000_000
+"""How long after the end of a fault a paused or slow node may still report it."""
+
+OVERTAKEN = "the log has lost some of what was being cleaned"
+
+
+class InternalFailuresChecker(Checker):
+    """`steps` is the list in which the run records its faults."""
+
+    def __init__(self, steps: list[Step]) -> None:
+        self._steps = steps
+        self._begun_anew: set[tuple[str, str]] = set()  # hosts and partitions
+
+    def happened(self, world: World, host: Host, actor: Address, event: Event) -> None:
+        lossy = self.oracle.lossy
+        match event:
+            case LogBegunAnew():
+                self._begun_anew.add((host.name, event.partition))
+                return
+            case CompactionFailed() if event.cause == OVERTAKEN and self._has_lost_its_start(host, event.partition):
+                return
+            case LogDamaged() | LogQuarantined():
+                explained = lossy.covers(host.name, event.partition)
+            case CompactionFailed() | ReplicaOffline() | CoordinatorFailed():
+                explained = lossy.covers(host.name, event.partition) or self._hindered(world, host, event.partition)
+            case BadRecords():
+                explained = lossy.covers(f"b{event.leader}", event.partition) or self._hindered(world, host)
+            case DirectoryNotRemoved():
+                explained = self._hindered(world, host, event.directory)
+            case MetadataSnapshotSkipped():
+                sources = world.hosts if "leader" in event.cause else [host.name]
+                explained = any(lossy.is_damaged(name, SNAPSHOTS) for name in sources) or self._hindered(world, host)
+            case DiskFilled():
+                explained = self._hindered(world, host)
+            case _:
+                return
+        self.premise("EXPLAINED")
+        if not explained:
+            self.violated("EXPLAINED", f"no fault explains this on {host.name}: {event.sentence()} ({event.cause})")
+
+    def _has_lost_its_start(self, host: Host, directory: str) -> bool:
+        logs = (replica.log for replica in replicas_of(host).values())
+        return (host.name, directory) in self._begun_anew or any(
+            log.directory == directory and log.start for log in logs
+        )
+
+    def _hindered(self, world: World, host: Host, directory: str = "") -> bool:
+        """Return whether a fault has recently made writes fail on this host, or operations in this directory."""
+        if isinstance(host.disk, MemoryDisk) and (host.disk.full is not None or host.disk.fail_writes):
+            return True
+        return any(
+            (isinstance(fault, DiskFull) or fault.directory == directory)
+            and fault.host == host.name
+            and world.now <= step.at_us + fault.for_us + REPORTED_US
+            for step in self._steps
+            if isinstance(fault := step.action, DiskFull | UnusableFiles)
+        )
