@@ -24,11 +24,11 @@ from barnabas.actors.messages.offsets import (
     OffsetsFetched,
 )
 from barnabas.simulation.invariants.groups import _Commit
-from barnabas.simulation.oracle import Violation
 from barnabas.simulation.scenarios.groups import GroupStage
 from barnabas.simulation.state_views import coordinator_of
 from barnabas.simulation.workloads.group_application import GROUP
 from barnabas.simulation.world import Host
+from support.forgeries import assert_found
 
 
 class Calm:
@@ -222,11 +222,14 @@ FORGES: tuple[Callable[[Calm], None], ...] = (
 FORGED = [(forge.__name__.partition("_")[0].upper(), forge) for forge in FORGES]
 
 
+@pytest.fixture(scope="module")
+def shared() -> Calm:
+    return Calm()
+
+
 @pytest.mark.parametrize(("invariant", "forge"), FORGED, ids=[forge.__name__ for forge in FORGES])
-def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Calm], None]) -> None:
-    with pytest.raises(Violation) as found:
-        forge(Calm())
-    assert found.value.invariant == invariant
+def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Calm], None], shared: Calm) -> None:
+    assert_found(invariant, forge, shared)
 
 
 def test_calm_groups_break_no_promise_and_test_most() -> None:

@@ -34,6 +34,7 @@ from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log
 from barnabas.storage.log.settings import LogSettings
 from support.calm_cluster import SHAPE, Calm
+from support.forgeries import assert_found
 
 
 def r1(calm: Calm) -> None:
@@ -478,15 +479,24 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
 }
 
 
+@pytest.fixture(scope="module")
+def shared() -> Calm:
+    return Calm()
+
+
 @pytest.mark.parametrize(
     ("invariant", "forge"),
     [pytest.param(name, forge, id=forge.__name__) for name, forges in FORGERIES.items() for forge in forges],
 )
-def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Calm], None]) -> None:
-    calm = Calm()
-    with pytest.raises(Violation) as found:
-        forge(calm)
-    assert found.value.invariant == invariant, str(found.value)
+def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Calm], None], shared: Calm) -> None:
+    assert_found(invariant, forge, shared)
+
+
+def test_a_forgery_that_breaks_nothing_or_something_else_fails_its_test(shared: Calm) -> None:
+    with pytest.raises(AssertionError, match=r"^P10 at"):
+        assert_found("P1", p10, shared)
+    with pytest.raises(AssertionError, match="no violation"):
+        assert_found("P10", lambda calm: calm.look(calm.leader), shared)
 
 
 def test_who_opens_its_log_and_leads_alone_in_one_input_may_have_all_of_it_committed() -> None:

@@ -16,11 +16,11 @@ from barnabas.actors.kernel import Event, Payload
 from barnabas.actors.messages.consume import Consumed, ConsumedPartition
 from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
 from barnabas.simulation.invariants.log_contents import LogContentsChecker
-from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import replicas_of
 from barnabas.simulation.world import Host
 from barnabas.storage.records.batch import Record, encode_batch, patch
 from support.calm_cluster import Calm
+from support.forgeries import assert_found
 
 COMPACTED = 15_000_000
 """By this time, in microseconds, every broker has compacted a log."""
@@ -44,7 +44,7 @@ class Living(Calm):
         for name in ("b1", "b2", "b3"):
             for replica in replicas_of(self.world.hosts[name]).values():
                 log: Any = replica.log
-                if getattr(replica, "topic", "") == "table" and log.compacted and len(log.segments) > 1:
+                if replica.topic == "table" and log.compacted and len(log.segments) > 1:
                     expected = log.start
                     for header in log.batches_from(log.start):
                         if header.base_offset > expected and expected < log.segments[-1].base:
@@ -184,15 +184,19 @@ FORGERIES: dict[str, list[Callable[[Living], None]]] = {
 }
 
 
+@pytest.fixture(scope="module")
+def shared() -> Living:
+    living = Living()
+    living.await_compaction()
+    return living
+
+
 @pytest.mark.parametrize(
     ("invariant", "forge"),
     [pytest.param(name, forge, id=forge.__name__) for name, forges in FORGERIES.items() for forge in forges],
 )
-def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Living], None]) -> None:
-    living = Living()
-    with pytest.raises(Violation) as found:
-        forge(living)
-    assert found.value.invariant == invariant, str(found.value)
+def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Living], None], shared: Living) -> None:
+    assert_found(invariant, forge, shared)
 
 
 def test_a_calm_cluster_breaks_none_of_these_promises_and_tests_all_of_them() -> None:
