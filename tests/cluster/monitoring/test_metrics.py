@@ -259,6 +259,6 @@ def test_a_node_reports_an_expired_certificate_and_shows_its_end(tmp_path):
     expired = Authority(tmp_path).server(days=-1)
     listener = {"name": "OLD", "protocol": "SSL", "certificate": expired.certificate, "key": expired.key}
     with Cluster(brokers=1, metrics=True, listeners=[listener]) as running:
-        eventually(lambda: scrape(running)("barnabas_events_total", event="CertificateProblem") == 1)
+        assert eventually(lambda: scrape(running)("barnabas_events_total", event="CertificateProblem") == 1)
         end = scrape(running)("barnabas_certificate_end_seconds", port="OLD")
         assert end == load_pem_x509_certificate(Path(expired.certificate).read_bytes()).not_valid_after_utc.timestamp()
