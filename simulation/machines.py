@@ -29,10 +29,6 @@ from .world.listeners import SimulatedListener
 
 CLUSTER = "simulated"
 LISTENER = "PLAINTEXT"
-SNAPSHOT_RECORDS = 60
-"""The number of metadata records between two snapshots. It is small, so that most runs delete old records and load
-snapshots.
-"""
 
 
 class Machines:
@@ -45,8 +41,8 @@ class Machines:
         self.shape = shape
         self.group_settings = GroupCoordinatorSettings()
         self.static_configs = {RETENTION_CHECK: "1000"}  # short, so that records expire within a run
-        self.first_level = 1  # the cluster level of the new cluster
-        self.snapshot_records = SNAPSHOT_RECORDS
+        self.first_level = shape.level  # the cluster level of the new cluster
+        self.snapshot_records = shape.snapshot_records
         self.last_epoch = LAST_EPOCH  # of transactional producers
         self.login: LoginSettings | None = None  # None: Kafka clients need no login
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]

@@ -27,6 +27,7 @@ import msgspec
 
 from ..storage.disk.memory import Killed
 from . import beyond_budget as beyond
+from .aimed_faults import AimedFaults
 from .analysis import analyse
 from .beyond_budget import BeyondChecker
 from .cluster_budget import LEAST_WORK, ClusterBudget
@@ -47,11 +48,12 @@ from .machines import Machines
 from .nemesis import Nemesis
 from .network import HostileNetwork
 from .oracle import Oracle, Violation
+from .profiles import PROFILES
 from .registry import WORKLOADS, families
 from .report import Report
 from .schedule import Schedule, Step
 from .swarm import Settings, Shape, Swarm
-from .swarm_draw import draw
+from .swarm_draw import draw, draw_aimed
 from .watchdog import SLOWEST, BoundedWorld, TooSlow, Watchdog
 from .workload import Command
 from .workloads.log import LogWorkload
@@ -103,6 +105,7 @@ class Options(msgspec.Struct, frozen=True):
     on_start: Callable[[Simulation], None] = lambda simulation: None  # called before the run starts
     schedule: Schedule | None = None  # a schedule to replay, instead of random choices
     settle: bool = True  # False: the run ends after the safety phase
+    profile: str = ""  # a small run whose faults aim at this part (`profiles`); `shape` and the like have no effect
 
 
 class Simulation:
@@ -162,11 +165,16 @@ class Simulation:
             beyond=options.beyond,
             intense=options.intense,
         )
+        if options.profile:
+            swarm = draw_aimed(seed, self.world, options.profile)
         if options.weights is not None:
             swarm = msgspec.structs.replace(swarm, weights=options.weights)
-        wanted: Collection[str] | None = options.workloads
+        wanted, figures = options.workloads, options.figures
         if wanted is None and options.intense:
             wanted = self.world.random("swarm/workload").choice(INTENSE)
+        elif wanted is None and options.profile:
+            profile = PROFILES[options.profile]
+            wanted, figures = self.world.random("swarm/workload").choice(profile.workloads), profile.figures | figures
         drawn = {}
         if swarm.beyond:
             return swarm
@@ -179,7 +187,7 @@ class Simulation:
             while settings is None and (wanted is not None or name == options.always):
                 settings = workload.draw(random, swarm.shape)
             if settings is not None:
-                drawn[name] = {**settings, **options.figures.get(name, {})}
+                drawn[name] = {**settings, **figures.get(name, {})}
                 if options.shape is None:
                     swarm = msgspec.structs.replace(swarm, shape=workload.lighten(swarm.shape))
         return msgspec.structs.replace(swarm, workloads=drawn)
@@ -224,6 +232,8 @@ class Simulation:
         self.start()
         if self.options.faults:
             self.nemesis.begin(draw=self.schedule is None)
+            if self.swarm.profile and self.schedule is None:
+                self.world.observers.append(AimedFaults(self.nemesis, PROFILES[self.swarm.profile]))
         self.world.run_until(int(seconds * 1e6))
         wrong: list[str] = []
         faults = self.nemesis.faults.total()

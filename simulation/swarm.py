@@ -35,6 +35,8 @@ class Shape(msgspec.Struct, frozen=True):
     rests_ms: int = 0
     quorum_fetch_timeout_ms: int = 1_500  # with a shorter one, the same faults lead to more elections
     first_id: int = 1  # of the brokers, and of the controllers
+    level: int = 1  # of the new cluster
+    snapshot_records: int = 60  # between two snapshots of the metadata; few, so that most runs load snapshots
 
 
 class Times(msgspec.Struct, frozen=True):
@@ -67,6 +69,7 @@ class Swarm(msgspec.Struct, frozen=True):
     workloads: dict[str, Settings] = {}  # additional workloads with their settings
     beyond: bool = False  # the run has more faults than the cluster must survive
     in_turn: bool = False  # a move begins only after the previous one has ended
+    profile: str = ""  # of a run with aimed faults (`profiles`)
 
     def describe(self) -> str:
         """Describe the settings in a few lines."""
@@ -83,11 +86,12 @@ class Swarm(msgspec.Struct, frozen=True):
         )
         return "\n".join(
             (
-                f"seed {self.seed}{', beyond what must be survived' if self.beyond else ''}",
+                f"seed {self.seed}{', beyond what must be survived' if self.beyond else ''}"
+                f"{f', aimed at {self.profile}' if self.profile else ''}",
                 f"  cluster   {shape.controllers} controllers, {shape.brokers} brokers"
                 f"{' (the same nodes)' if shape.combined else ''}; {shape.topics} topics x {shape.partitions}"
                 f" partitions, replication {shape.replication}, min.insync {shape.min_insync},"
-                f" durability {shape.durability}, segments of {shape.segment_bytes} B",
+                f" durability {shape.durability}, segments of {shape.segment_bytes} B, level {shape.level}",
                 f"  clients   {shape.producers} producers (+{shape.unsafe_producers} unsafe),"
                 f" {shape.consumers} consumers, {shape.batch_records} records every {shape.produce_every_ms} ms",
                 f"  network   {kind}; delay {network.min_us}-{network.mean_us} µs, far links {network.far_links:.0%};"

@@ -12,12 +12,17 @@ from random import Random
 
 import msgspec
 
+from ..actors.levels import HIGHEST_LEVEL
 from .moves import MOVES
 from .network import NetworkRates, Streams
+from .profiles import PROFILES
 from .swarm import Shape, Swarm, Times
 
 BEYOND = 0.1
 """The share of seeds with more faults than the cluster must survive."""
+
+NEW_CLUSTER, THREE_BROKERS = 0.8, 0.6
+"""The shares of seeds that get the highest cluster level, and three brokers whatever else they draw, as users do."""
 
 SURE = (
     ("crash", "crash_many", "stop_long"),
@@ -130,7 +135,7 @@ def draw(
     weights = _intense_weights(streams) if intense else _weights(streams, (*SURE, SPOILING) if further else SURE)
     if shape is None:
         of = streams.random("swarm/shape")
-        shape = _fit(_small(of), weights) if intense else _shape(of, clusters=clusters)
+        shape = _fit(_small(of), weights) if intense else _shape(of, streams.random("swarm/usual"), clusters=clusters)
     return Swarm(
         seed=seed,
         shape=shape,
@@ -146,8 +151,40 @@ def draw(
     )
 
 
-def _shape(random: Random, *, clusters: bool) -> Shape:
+def draw_aimed(seed: int, streams: Streams, profile: str) -> Swarm:
+    """Return the random settings of a run with aimed faults. Three brokers have little load, rare things are frequent,
+    and the other faults are rare.
+    """
+    swarm, random = draw(seed, streams, clusters=False), streams.random("swarm/aimed")
+    shape = msgspec.structs.replace(
+        swarm.shape,
+        combined=random.random() < 0.7,
+        topics=1,
+        partitions=random.choice((1, 2)),
+        segment_bytes=random.choice((1024, 4096)),
+        producers=1,
+        unsafe_producers=random.choice((0, 0, 1)),
+        consumers=1,
+        produce_every_ms=PROFILES[profile].produce_every_ms,
+        batch_records=6,  # the last phases wait for a number of records
+        value_bytes=random.choice((16, 200)),
+        level=HIGHEST_LEVEL,
+        snapshot_records=random.choice((3, 6, 12)),
+    )
+    return msgspec.structs.replace(
+        swarm,
+        shape=shape,
+        network=_near(streams.random("swarm/network")),
+        fault_every_us=5 * swarm.fault_every_us,
+        down_us=swarm.down_us // 4,
+        profile=profile,
+    )
+
+
+def _shape(random: Random, usual: Random, *, clusters: bool) -> Shape:
     combined, controllers, brokers = _cluster(random) if clusters else (True, 3, 3)
+    if usual.random() < THREE_BROKERS and brokers != 3:
+        controllers, brokers = 3 if combined else controllers, 3
     replication = min(brokers, random.choice((3, 3, 3, 3, 2, 5) if clusters else (3, 3, 3, 2)))
     return Shape(
         controllers=controllers,
@@ -166,6 +203,7 @@ def _shape(random: Random, *, clusters: bool) -> Shape:
         batch_records=random.randint(1, 6),
         value_bytes=random.choice((16, 40, 200, 900)),
         quorum_fetch_timeout_ms=random.choice((300, 1_500)),
+        level=HIGHEST_LEVEL if usual.random() < NEW_CLUSTER else 1,
     )
 
 

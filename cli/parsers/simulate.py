@@ -46,6 +46,11 @@ def register(commands: Commands) -> None:
         action="store_true",
         help="let voters join, leave and lose disks in every seed, under a light load (default: in a tenth of them)",
     )
+    simulate.add_argument(
+        "--profile",
+        choices=("quorum", "replication", "compaction", "groups", "transactions"),
+        help="make every seed a small run whose faults aim at this part (default: even seeds take these in turn)",
+    )
     simulate.add_argument("--jobs", type=positive, metavar="N", help="seeds at the same time (default: one per core)")
     simulate.add_argument(
         "--at-most", type=positive, default=2000, metavar="N", help="seeds to look for each bug in (default: 2000)"

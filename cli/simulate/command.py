@@ -11,6 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ...simulation.never_happened import never_happened
+from ...simulation.profiles import profile_of
 from ...simulation.report import Report, summary
 from ...simulation.run import Options, Simulation, simulate
 from ...simulation.run_transcript import Story
@@ -34,13 +35,15 @@ class Ask(NamedTuple):
     partition: str | None = None
     transactions: bool = False
     voters: bool = False
+    profile: str | None = None
 
     def replay(self, seed: int) -> str:
         """Return the command that repeats the run of a seed."""
         shapes = " --shapes usual" if self.usual else ""
         transactions = " --transactions" if self.transactions else ""
         voters = " --voters" if self.voters else ""
-        return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}{transactions}{voters}"
+        profile = f" --profile {self.profile}" if self.profile else ""
+        return f"barnabas simulate --seed {seed} --seconds {self.seconds:g}{shapes}{transactions}{voters}{profile}"
 
 
 def fresh_seeds(count: int) -> range:
@@ -60,6 +63,10 @@ def run_simulate(arguments: argparse.Namespace) -> int:
         raise WrongUsage("--trace needs one --seed or --replay, and cannot be used with --json")
     if not arguments.trace and (arguments.node or arguments.partition):
         raise WrongUsage("--node and --partition need --trace")
+    if arguments.profile and (arguments.transactions or arguments.voters or arguments.shapes == "usual"):
+        raise WrongUsage(
+            "--profile chooses the cluster and the workloads, so leave out --shapes, --transactions and --voters"
+        )
     if arguments.shrink is not None:
         return run_shrink(arguments.shrink)
     ask = Ask(
@@ -71,6 +78,7 @@ def run_simulate(arguments: argparse.Namespace) -> int:
         arguments.partition,
         arguments.transactions,
         arguments.voters,
+        arguments.profile,
     )
     reports: list[Report] = []
     for report in _reports(arguments, ask):
@@ -134,6 +142,8 @@ def _one(seed: int, ask: Ask) -> "Report":
     options = Options(clusters=not ask.usual, beyond=not ask.usual and not always, always=always, voters=VOTERS_SHARE)
     if ask.voters:
         options = Options(clusters=not ask.usual, workloads=("voters", always) if always else ("voters",))
+    elif not (ask.usual or always) and (profile := ask.profile or profile_of(seed)):
+        options = Options(profile=profile)
     return told(ask, options, lambda told: simulate(seed, ask.seconds, told))
 
 

@@ -64,6 +64,7 @@ class LevelsWorkload(Workload):
         super().__init__(run, settings)
         self.pending = 0  # requests without an outcome
         self.raised = False
+        run.machines.first_level = 1
         for name in run.machines.names:
             if self.chance.random() < float(settings["old_share"]):
                 self.world.hosts[name].highest_level = 1

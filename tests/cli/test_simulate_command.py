@@ -63,6 +63,7 @@ def test_a_bug_is_found(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> N
     [
         (["--bug", "none"], "there is no bug 'none'"),
         (["--bugs", "--trace"], "--bug and --bugs choose their own runs"),
+        (["--profile", "groups", "--voters"], "--profile chooses the cluster and the workloads"),
         (["--seeds", "2", "--trace"], "--trace needs one --seed"),
         (["--seed", "2", "--node", "b1"], "--node and --partition need --trace"),
     ],

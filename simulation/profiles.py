@@ -1,0 +1,40 @@
+"""The profiles of aimed runs: a small cluster in which one part of Barnabas has much to do (`aimed_faults`)."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from .swarm import Settings
+
+
+class Profile(NamedTuple):
+    """What a run does, and what its faults aim at."""
+
+    sites: str  # a regular expression that finds the names of this part's sites
+    workloads: tuple[tuple[str, ...], ...]  # a seed takes one of these sets
+    produce_every_ms: int = 120  # of the plain writes
+    figures: dict[str, Settings] = {}  # noqa: RUF012  # for each workload: settings that replace random ones
+
+
+PROFILES = {
+    "quorum": Profile(
+        "quorum|voters|controller|metadata", (("changes",), ("changes",), ("voters",), ("changes", "levels"))
+    ),
+    "replication": Profile(
+        r"replication|brokers?\.|epoch|^\w+ t#-#|^\w+ expiring|checkpoint",
+        ((), ("kafka",), ("changes",), ("expiring",), ("changes", "expiring")),
+        produce_every_ms=40,
+    ),
+    "compaction": Profile(
+        "table|Compact",
+        (("table",), ("table",), ("table", "changes")),
+        figures={"table": {"producers": 1, "every_ms": 100, "segment_bytes": 500}},
+    ),
+    "groups": Profile("group|offsets|coordinator", (("groups",), ("groups", "kafka"))),
+    "transactions": Profile("transaction|Producer|coordinator|aborts", (("transactions",),)),
+}
+
+
+def profile_of(seed: int) -> str:
+    """Even seeds take the profiles in turn. Odd seeds are full runs, and have none."""
+    return "" if seed % 2 else list(PROFILES)[seed // 2 % len(PROFILES)]
