@@ -7,8 +7,6 @@ check notices a bug that ends in such an event. These faults explain one:
     unusable files               the same, in the directory of one partition
     a log that may be damaged    each failure of that log, and records that a follower refuses from it
     a damaged snapshot           a skipped snapshot on that host, or one that the leader has sent
-
-One failure needs no fault: a compaction ends when its broker deletes the oldest records of this log.
 """
 
 from __future__ import annotations
@@ -18,7 +16,6 @@ from ..actors.events.broker import (
     CompactionFailed,
     DirectoryNotRemoved,
     DiskFilled,
-    LogBegunAnew,
     LogDamaged,
     LogQuarantined,
     ReplicaOffline,
@@ -32,13 +29,10 @@ from .moves.disks import DiskFull
 from .moves.unusable_files import UnusableFiles
 from .oracle import Checker
 from .schedule import Step
-from .state_views import replicas_of
 from .world import Host, Micros, World
 
 REPORTED_US: Micros = 10_000_000
 """How long after the end of a fault a paused or slow node may still report it."""
-
-OVERTAKEN = "the log has lost some of what was being cleaned"
 
 
 class InternalFailuresChecker(Checker):
@@ -46,16 +40,10 @@ class InternalFailuresChecker(Checker):
 
     def __init__(self, steps: list[Step]) -> None:
         self._steps = steps
-        self._begun_anew: set[tuple[str, str]] = set()  # hosts and partitions
 
     def happened(self, world: World, host: Host, actor: Address, event: Event) -> None:
         lossy = self.oracle.lossy
         match event:
-            case LogBegunAnew():
-                self._begun_anew.add((host.name, event.partition))
-                return
-            case CompactionFailed() if event.cause == OVERTAKEN and self._has_lost_its_start(host, event.partition):
-                return
             case LogDamaged() | LogQuarantined():
                 explained = lossy.covers(host.name, event.partition)
             case CompactionFailed() | ReplicaOffline() | CoordinatorFailed():
@@ -74,12 +62,6 @@ class InternalFailuresChecker(Checker):
         self.premise("EXPLAINED")
         if not explained:
             self.violated("EXPLAINED", f"no fault explains this on {host.name}: {event.sentence()} ({event.cause})")
-
-    def _has_lost_its_start(self, host: Host, directory: str) -> bool:
-        logs = (replica.log for replica in replicas_of(host).values())
-        return (host.name, directory) in self._begun_anew or any(
-            log.directory == directory and log.start for log in logs
-        )
 
     def _hindered(self, world: World, host: Host, directory: str = "") -> bool:
         """Return whether a fault has recently made writes fail on this host, or operations in this directory."""

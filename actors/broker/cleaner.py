@@ -25,7 +25,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ...storage.compaction.compaction import CleaningJob, CompactionPlan, CompactionStage, LogCompaction
+from ...storage.compaction.compaction import OVERTAKEN, CleaningJob, CompactionPlan, CompactionStage, LogCompaction
 from ...storage.compaction.jobs import Cleaned, CleanSegment, MapKeys, Mapped, Replayed, ReplayProducers
 from ...storage.log.log import CorruptLog, Log
 from ..events import broker as events
@@ -186,7 +186,7 @@ class Cleaner:
         self._backoff_until[replica.partition] = Millis(ctx.now + RETRY_MS)
         if cleaning.corruption:
             self._on_failure(replica.partition, CorruptLog(cleaning.plan.limit, cleaning.corruption), ctx)
-        else:
+        elif cleaning.failure != OVERTAKEN:
             ctx.emit(events.CompactionFailed(broker=self._me, partition=name, cause=cleaning.failure))
 
     # --- Choosing ---

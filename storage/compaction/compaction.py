@@ -37,6 +37,9 @@ from .offset_map import OffsetMap
 CleaningJob = ReplayProducers | MapKeys | CleanSegment
 Found = Replayed | Mapped | Cleaned
 
+OVERTAKEN = "the log has lost some of what was being cleaned"
+"""The failure of a cleaning after retention or a truncation. Nothing is wrong then."""
+
 
 class CompactionPlan(msgspec.Struct, frozen=True):
     """The range and the rules of a cleaning."""
@@ -136,7 +139,7 @@ class LogCompaction:
             return
         self._running_job = None
         if not self._intact():
-            self._fail("the log has lost some of what was being cleaned")
+            self._fail(OVERTAKEN)
         elif result is None:
             self._fail(error or "a segment could not be read")
         elif result.damage is not None:
@@ -160,7 +163,7 @@ class LogCompaction:
         if self._new in self.log.segments:
             self._next_group()
         else:
-            self._fail("the log has lost some of what was being cleaned")
+            self._fail(OVERTAKEN)
         return True
 
     def abandon(self, why: str) -> None:

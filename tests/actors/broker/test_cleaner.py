@@ -28,6 +28,7 @@ from barnabas.actors.replication.replica import Replica
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import Perfect
 from barnabas.storage.checkpoint import CLEANED, HIGH_WATERMARKS, read_offsets, write_offsets
+from barnabas.storage.compaction.compaction import OVERTAKEN
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log
 from barnabas.storage.log.settings import LogSettings
@@ -338,6 +339,22 @@ def test_a_disk_without_room_fails_a_cleaning_in_words() -> None:
     disk.full = None
     cluster.until(lambda: cluster.compacted(follower), 60_000)
     assert picture(cluster.has(follower)) == picture(cluster.written)
+
+
+def test_a_cleaning_that_a_deletion_overtakes_is_no_failure() -> None:
+    cluster = Compacting(cleanup_policy="compact,delete").begin()
+    cluster.run(1_000)
+    leader = cluster.leader()
+    cleaner, log = cluster.broker(leader).cleaner, cluster.replica(leader).log
+    cluster.fill(100)
+    cluster.until(lambda: cleaner.busy, 20_000)
+    cleaning = cleaner._cleaning
+    log.delete_segments_before(log.segments[1].base)
+    cluster.until(lambda: cleaning.over, 1_000)
+    assert cleaning.failure == OVERTAKEN
+    cluster.fill(100)
+    cluster.until(lambda: cluster.compacted(leader), 60_000)
+    assert not cluster.told(CompactionFailed)
 
 
 # --- What is cleaned ---

@@ -15,7 +15,7 @@ from barnabas.actors.messages.envelope import Envelope, Partition
 from barnabas.actors.messages.transactions import EndTransaction
 from barnabas.actors.metadata.state import PartitionState
 from barnabas.simulation.fault import Fault
-from barnabas.simulation.internal_failures import OVERTAKEN, REPORTED_US
+from barnabas.simulation.internal_failures import REPORTED_US
 from barnabas.simulation.invariants.reassignments import ReassignmentsChecker
 from barnabas.simulation.moves.disks import DiskFull
 from barnabas.simulation.moves.unusable_files import UnusableFiles
@@ -94,16 +94,6 @@ def test_damage_explains_only_the_failures_of_its_own_log(event: Event, host: st
         report(run, event)
     run.budget.spoilt(host, "t-0/0.log")
     report(run, event)
-
-
-def test_a_compaction_may_lose_its_segments_only_in_a_log_that_has_lost_its_start() -> None:
-    run, overtaken = idle(), events.CompactionFailed(1, "t-0", cause=OVERTAKEN)
-    with pytest.raises(Violation, match="EXPLAINED"):
-        report(run, overtaken)
-    report(run, events.LogBegunAnew(1, "t-0", 0, cause=""))
-    report(run, overtaken)
-    with pytest.raises(Violation, match="EXPLAINED"):
-        report(run, replace(overtaken, cause="another"))
 
 
 def test_only_damage_to_snapshots_explains_a_skipped_one() -> None:
