@@ -80,8 +80,8 @@ class SegmentSwapper:
 
     def resume(self, segment: Segment, old_paths: list[str]) -> None:
         """Continue with a swap file that the start has found. A killed process may have left its name unflushed."""
-        chain = self._chain
-        self._swap = _Swap([], old_paths, segment, chain.disk.flush_lazy(chain.directory), decided=True)
+        named = self._chain.disk.truncate(segment.path, segment.size)  # cuts nothing, but flushes the directory too
+        self._swap = _Swap([], old_paths, segment, named, decided=True)
 
     @property
     def decided(self) -> bool:

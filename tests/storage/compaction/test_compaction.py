@@ -521,21 +521,41 @@ def test_a_truncation_at_any_step_keeps_what_is_written_afterwards(below_the_end
 # --- Crashes ---
 
 
+def with_a_swap_file(seed: int) -> Keeper:
+    """Return a log whose cleaning has just named a swap file. That name is not durable yet."""
+    keeper = of_three_segments(seed)
+    cleaning = keeper.begin()
+    while not any(name.endswith(".swap") for name in keeper.disk.list(NAME)):
+        keeper.step(cleaning)
+    return keeper
+
+
 @pytest.mark.parametrize("flushes", range(3))
 def test_a_loss_of_power_after_a_kill_during_a_swap_loses_nothing(flushes: int) -> None:
     """The name that the killed process gave to the swap file is visible at the start, but is not durable."""
     for seed in range(30):
-        keeper = of_three_segments(seed)
+        keeper = with_a_swap_file(seed)
         expected = living(records(keeper.log))
-        cleaning = keeper.begin()
-        while not any(name.endswith(".swap") for name in keeper.disk.list(NAME)):
-            keeper.step(cleaning)
         keeper.restart(power=False)
         for _ in range(flushes):
             keeper.flush()
         keeper.restart(power=True)
         assert living(records(keeper.log)) == expected, seed
         assert verify_log(keeper.disk, NAME) == [], seed
+
+
+def test_a_flush_that_began_before_the_log_was_opened_does_not_count_for_the_name_of_a_swap_file() -> None:
+    for seed in range(30):
+        keeper = with_a_swap_file(seed)
+        expected, disk, keeper.point = living(records(keeper.log)), keeper.disk, keeper.log.end
+        disk.crash()
+        disk.append("another-0/file", b"x")
+        flushing = disk.start_flush()
+        log = Log.open(disk, NAME, TOPIC_ID, SMALL, RecoverLog(NAME, keeper.point, settings=SMALL).run(disk))
+        flushing.run()
+        log.synced(disk.finish_flush(flushing))
+        keeper.restart(power=True)
+        assert living(records(keeper.log)) == expected, seed
 
 
 def prepared(seed: int) -> tuple[Keeper, Random]:
