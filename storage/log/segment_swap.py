@@ -16,7 +16,8 @@ durable before the first gap, so a gap in a log without this file is damage. Its
 these tombstones is removed, and never decreases. Followers that copy from this log must know it (`purged`, see
 `actors/broker/tombstones`).
 
-Only one replacement runs at a time. Between "decided" and "emptied" the log deletes no segments at its start.
+Only one replacement runs at a time. Between "decided" and "emptied" the log deletes no segments at its start. It
+deletes the new segment only after "named".
 """
 
 from __future__ import annotations
@@ -57,7 +58,14 @@ class SegmentSwapper:
 
     def may_seal(self, active: Segment) -> bool:
         """False for a swap file that a truncation has made active: a start would delete a new segment in its range."""
-        return all(segment is not active for segment, _ in self._unnamed)
+        return not self._is_swap_file(active)
+
+    def may_delete(self, first: Segment) -> bool:
+        """False while a crash could bring back some of the old segments: without the swap file, they have gaps."""
+        return not self.decided and not self._is_swap_file(first)
+
+    def _is_swap_file(self, segment: Segment) -> bool:
+        return any(segment is unnamed for unnamed, _ in self._unnamed)
 
     def replace_group(
         self, group: Sequence[Segment], cleaned: Segment, purged: int, markers: Set[int] = frozenset()

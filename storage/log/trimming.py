@@ -105,7 +105,7 @@ class Trimmer:
         """Whether the first segment is to be deleted."""
         chain = self._chain
         due = len(chain.segments) > 1 and chain.segments[0].end <= min(self.retire_to, chain.start)
-        return due and not self._swapper.decided
+        return due and self._swapper.may_delete(chain.segments[0])
 
     @property
     def settled(self) -> bool:

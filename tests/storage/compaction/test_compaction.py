@@ -558,6 +558,22 @@ def test_a_flush_that_began_before_the_log_was_opened_does_not_count_for_the_nam
         assert living(records(keeper.log)) == expected, seed
 
 
+@pytest.mark.parametrize("resumed", [False, True])
+@pytest.mark.parametrize("flushes", range(5))
+def test_a_loss_of_power_while_retention_deletes_a_swap_file_leaves_no_gap(flushes: int, resumed: bool) -> None:
+    for seed in range(30):
+        keeper = with_a_swap_file(seed)
+        keeper.point = keeper.log.end
+        if resumed:
+            keeper.restart(power=False)
+        keeper.log.delete_segments_before(6)
+        for _ in range(flushes):
+            keeper.flush()
+        assert flushes < 4 or keeper.log.bases == [6]
+        keeper.restart(power=True)
+        assert [record.offset for record in records(keeper.log)][-2:] == [6, 7], seed
+
+
 def prepared(seed: int) -> tuple[Keeper, Random]:
     """Return a log with old records to compact. All of it is durable."""
     random = Random(seed)
