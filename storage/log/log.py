@@ -168,7 +168,7 @@ class Log(SegmentChain):
 
         Its last operation may have been a truncation, so a segment that ends at the recovery point is flushed too.
         """
-        swapped = next((one for one in self.segments[:-1] if one.path != log_path(self.directory, one.base)), None)
+        swapped = next((one for one in self.segments if one.path != log_path(self.directory, one.base)), None)
         replaced = list(recovered.replaced) if swapped else []
         for path in recovered.doomed:
             if path not in replaced:

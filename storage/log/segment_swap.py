@@ -65,7 +65,8 @@ class SegmentSwapper:
         return not self.decided and not self._is_swap_file(first)
 
     def _is_swap_file(self, segment: Segment) -> bool:
-        return any(segment is unnamed for unnamed, _ in self._unnamed)
+        resumed = self._swap is not None and self._swap.segment is segment
+        return resumed or any(segment is unnamed for unnamed, _ in self._unnamed)
 
     def replace_group(
         self, group: Sequence[Segment], cleaned: Segment, purged: int, markers: Set[int] = frozenset()
@@ -144,8 +145,9 @@ class SegmentSwapper:
             chain.bases[place : place + count] = [swap.segment.base]
             chain.cursors.clear()
             chain.tail.forget_below(swap.segment.end)
-        chain.save_index(swap.segment, lazy=False)
-        swap.segment.unload()
+        if swap.segment is not chain.segments[-1]:  # a truncation may have made a resumed one active
+            chain.save_index(swap.segment, lazy=False)
+            swap.segment.unload()
         for path in swap.old_paths:
             chain.disk.delete(path)
         self.rename_later(swap.segment)
@@ -155,8 +157,12 @@ class SegmentSwapper:
         self._unnamed.append((segment, self._chain.disk.written))
 
     def abandon_beyond(self, offset: int) -> None:
-        """Cancel a replacement if a truncation to `offset` cuts its group, or makes its last segment the active one."""
-        if self._swap is not None and self._swap.segment.end >= offset:
+        """Cancel a replacement if a truncation to `offset` cuts its group, or makes its last segment the active one.
+
+        A resumed one goes on if some of its records stay: until its name is durable, only the old segments are.
+        """
+        swap = self._swap
+        if swap is not None and offset <= (swap.segment.end if swap.group else swap.segment.base):
             self.abandon()
 
     def abandon(self) -> None:

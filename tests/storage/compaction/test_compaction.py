@@ -574,6 +574,24 @@ def test_a_loss_of_power_while_retention_deletes_a_swap_file_leaves_no_gap(flush
         assert [record.offset for record in records(keeper.log)][-2:] == [6, 7], seed
 
 
+@pytest.mark.parametrize("killed_again", [False, True])
+@pytest.mark.parametrize("flushes", range(4))
+def test_a_truncation_after_a_kill_during_a_swap_keeps_the_records_below_it(flushes: int, killed_again: bool) -> None:
+    for seed in range(30):
+        keeper = with_a_swap_file(seed)
+        keeper.restart(power=False)
+        keeper.log.truncate_to(6)
+        keeper.log.roll()
+        keeper.write(("new", "v"))
+        if killed_again:
+            keeper.restart(power=False)
+        for _ in range(flushes):
+            keeper.flush()
+        keeper.restart(power=True)
+        assert keeper.log.end >= (7 if flushes else 6), seed
+        assert verify_log(keeper.disk, NAME) == [], seed
+
+
 def prepared(seed: int) -> tuple[Keeper, Random]:
     """Return a log with old records to compact. All of it is durable."""
     random = Random(seed)
