@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable
 
-from ...passwords import PasswordChecks
 from ...tls_stream import Handshakes
 from ..connection import Connection
 from ..event_loop import Transport
@@ -31,8 +29,7 @@ class LoginListener(SocketListener):
         max_connections: int | None = None,
     ) -> None:
         super().__init__(address, view, limits, log, native_port, max_connections)
-        self._passwords = PasswordChecks()
-        self.logins = Logins(settings, self.state, self._passwords.check, lambda: secrets.token_hex(16))
+        self.logins = Logins(settings, self.state)
         self._handshakes = Handshakes()
 
     def _protocol(self) -> SocketProtocol:
@@ -51,4 +48,4 @@ class LoginListener(SocketListener):
 
     def close(self) -> None:
         super().close()
-        self._passwords.close()
+        self.logins.passwords.close()

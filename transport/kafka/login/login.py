@@ -3,13 +3,14 @@
 The dispatcher asks `admits` before each request, at the moment when it would begin. Requests that the client has sent
 ahead wait behind those of SASL, so the answer depends on the result of the login.
 
-A login does no I/O. It has the clock and the timers of its listener, and `Logins` gets what else it needs from outside:
-from `listener.py` in a process, and from `simulation/world/listeners.py` in the simulator.
+A login does no I/O. It has the clock and the timers of its listener, and `Logins` has the check of passwords and the
+nonces, which the simulator replaces (`simulation/world/listeners.py`).
 """
 
 from __future__ import annotations
 
 import hmac
+import secrets
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import NamedTuple, Protocol
@@ -20,7 +21,7 @@ from ....actors.errors import ErrorCode
 from ....actors.events.security import RefusalKind
 from ....actors.messages.security import Scram, ScramCredential
 from ....actors.metadata.authorizer import ANONYMOUS, Identity
-from ...passwords import credential_of, false_credential
+from ...passwords import PasswordChecks, credential_of, false_credential
 from ...tls_subject import subject_of
 from ..api_keys import API_VERSIONS, APIS
 from ..client_session import WaitingRequest
@@ -95,10 +96,12 @@ class Logins:
         self,
         settings: LoginSettings,
         state: ListenerState,
-        check: Callable[[ScramCredential, bytes], PasswordCheck],
-        nonce: Callable[[], str],
+        check: Callable[[ScramCredential, bytes], PasswordCheck] | None = None,  # None: that of `passwords`
+        nonce: Callable[[], str] = lambda: secrets.token_hex(16),
     ) -> None:
-        self.settings, self.state, self.check, self.nonce = settings, state, check, nonce
+        self.settings, self.state, self.nonce = settings, state, nonce
+        self.passwords = PasswordChecks()  # its thread starts with its first check
+        self.check = check or self.passwords.check
         self.budget = MemoryBudget(replace(state.limits, queued_max_request_bytes=STRANGERS_BYTES))
         self.of_users: dict[tuple[str, int], dict[Login, None]] = {}  # by name and `created` of a user in the metadata
         self._searched = -1  # the end of the metadata at the last search for deleted users
