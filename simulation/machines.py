@@ -29,6 +29,7 @@ from .world.listeners import SimulatedListener
 
 CLUSTER = "simulated"
 LISTENER = "PLAINTEXT"
+SNAPSHOT_RECORDS = Shape().snapshot_records  # programs for earlier versions import it from here
 
 
 class Machines:
