@@ -366,9 +366,7 @@ class Broker(Actor):
                 self.isr_maintenance.on_altered(message, ctx)
             case Registered():
                 if self.lifecycle.on_registered(message, ctx):
-                    # Only after the registration: a process that never registered must not confirm that the page cache
-                    # has survived.
-                    ctx.disk.replace(BOOT_PATH, self.config.boot_id.encode())
+                    self._write_boot(ctx)
                     self._adopt(True, ctx)
             case AppendRecords():
                 self.cleaner.client_served()
@@ -533,6 +531,14 @@ class Broker(Actor):
             claims, nameless, self._same_boot, self.controlled_shutdown.previous_broker_epoch, ctx, life, after
         )
         ctx.set_timer(HousekeepingTimer(), HOUSEKEEPING_MS)
+
+    def _write_boot(self, ctx: Context) -> None:
+        """Only after the registration: a process that never registered must not confirm that the page cache has
+        survived. A new boot id is appended, because a kill before the next flush would undo a `replace`.
+        """
+        if not self._same_boot:
+            ctx.disk.delete(BOOT_PATH)
+            ctx.disk.append(BOOT_PATH, self.config.boot_id.encode())
 
     def _silent_leaders(self, now: Millis) -> dict[int, int]:
         return self.fetchers.silent_leaders(now)

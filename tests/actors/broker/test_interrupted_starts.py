@@ -12,6 +12,7 @@ import pytest
 from barnabas.actors.broker.broker import Stop
 from barnabas.actors.messages.brokers import Register
 from barnabas.actors.messages.envelope import Envelope
+from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import World
 from barnabas.storage.checkpoint import RECOVERY_POINTS
 from support.worlds.cluster_world import MS, Cluster
@@ -95,3 +96,13 @@ def test_who_is_stopped_while_it_reads_its_logs_forgets_no_recovery_point() -> N
     points = disk.read(RECOVERY_POINTS, 0, disk.size(RECOVERY_POINTS) or 0)
     assert b"orders 0 " in points
     starts_again(cluster, victim)
+
+
+def test_a_broker_that_is_killed_before_the_first_flush_after_its_registration_proves_its_page_cache() -> None:
+    """Otherwise a partition with durability "os" whose last replica it was would wait for an unclean election."""
+    cluster = Cluster(durability="os", shape=Shape(combined=False, durability="os"))
+    cluster.machines.start()
+    cluster.until(lambda: cluster.broker("b3").lifecycle.state == "running")
+    cluster.world.crash("b3")
+    cluster.world.start("b3")
+    assert cluster.broker("b3")._same_boot
