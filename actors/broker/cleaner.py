@@ -248,7 +248,7 @@ class Cleaner:
         for segment in log.segments[:-1]:
             if segment.end > limit:
                 break
-            if segment.end <= log.cleaned:
+            if segment.end <= max(log.cleaned, log.start):
                 clean += segment.size
             else:
                 dirty += segment.size

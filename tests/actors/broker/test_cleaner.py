@@ -357,6 +357,22 @@ def test_a_cleaning_that_a_deletion_overtakes_is_no_failure() -> None:
     assert not cluster.told(CompactionFailed)
 
 
+def test_a_dirty_segment_that_waits_for_its_deletion_is_no_reason_to_clean() -> None:
+    cluster = Compacting(cleanup_policy="compact,delete").begin()
+    cluster.run(1_000)
+    leader = cluster.leader()
+    broker, replica = cluster.broker(leader), cluster.replica(leader)
+    broker.cleaner._backoff_until[replica.partition] = Millis(10**12)
+    cluster.fill(100)
+    cluster.run(2_000)
+    broker.cleaner._backoff_until.clear()
+    ctx = cluster.world.hosts[leader].node._contexts["broker"]
+    assert broker.cleaner._choice(replica, ctx) is not None
+    replica.log.delete_segments_before(replica.log.segments[-1].base)
+    assert len(replica.log.segments) > 1, "they stay until the new start is durable"
+    assert broker.cleaner._choice(replica, ctx) is None
+
+
 # --- What is cleaned ---
 
 
