@@ -155,7 +155,8 @@ class LogContentsChecker(Checker):
         self.asked: dict[Partition, int] = {}  # the highest offset that a client asked to delete up to
         # the offset of each deletion request, by client and request
         self._requests: dict[tuple[str, int, Partition], int] = {}
-        self._looked: dict[tuple[str, Partition], object] = {}  # the segments of a compacted log at its last check
+        # a compacted log with its start, and its sealed segments, at the last check
+        self._looked: dict[tuple[str, Partition], tuple[object, tuple[object, ...]]] = {}
         self._names: dict[tuple[str, int], Partition] = {}
         self._hw: dict[tuple[str, Partition], int] = {}  # the highest high watermark that each replica has known
         self._cleanings: dict[str, LogCompaction | None] = {}
@@ -227,10 +228,12 @@ class LogContentsChecker(Checker):
             return
         place = (host.name, partition)
         hw = self._hw[place] = max(replica.hw, self._hw.get(place, 0))  # a restarted broker may have a lower one
-        fingerprint = (log, log.start, tuple(map(_BASE_AND_SIZE, log.segments[:-1])))
-        if self._looked.get(place) == fingerprint:
+        sealed = tuple(map(_BASE_AND_SIZE, log.segments[:-1]))
+        which, looked = self._looked.get(place, (None, ()))
+        # The check reads the whole log. So it follows each removal, but new segments only when they are a quarter more.
+        if which == (log, log.start) and sealed[: len(looked)] == looked and 4 * len(sealed) <= 5 * len(looked):
             return
-        self._looked[place] = fingerprint
+        self._looked[place] = ((log, log.start), sealed)
         contents = self.of(partition)
         end = min(log.segments[-1].base, hw)
         if contents.seen == 0 or not self.copies.seen(partition):
