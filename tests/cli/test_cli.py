@@ -351,6 +351,7 @@ def failed_write(result: Result) -> str:
     return found[1]
 
 
+@pytest.mark.long
 def test_too_few_replicas_a_full_buffer_and_what_is_left_on_disk(place: Home) -> None:
     assert place.barnabas("up", "--detach").code == 0
     data = place.directory / "barnabas-data"

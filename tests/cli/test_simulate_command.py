@@ -73,6 +73,7 @@ def test_what_means_nothing_is_refused(words: list[str], sentence: str, capsys: 
     assert sentence in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_fresh_seeds_are_new_each_time_and_can_be_run_again(capsys, tmp_path, monkeypatch):
     def printed(*words):
         assert main(["simulate", *words, "--seconds", "1", "--jobs", "1"]) in (0, 1)

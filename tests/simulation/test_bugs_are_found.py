@@ -35,6 +35,7 @@ def test_a_bug_that_is_put_back_is_found_by_its_scenario(bug: Bug) -> None:
     assert found.found, f"{found.report.violations[0]}, expected one of {bug.invariants}"
 
 
+@pytest.mark.long
 def test_a_bug_that_is_put_back_is_found_by_seeds() -> None:
     [bug] = [bug for bug in BUGS if bug.name == "ack-before-replication"]
     found = hunt(bug, seeds=3, first=3)

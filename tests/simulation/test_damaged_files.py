@@ -53,7 +53,8 @@ def damaged(disk: DiskSnapshot) -> Iterator[tuple[str, str, DiskSnapshot]]:
         yield path, "missing", DiskSnapshot(others, disk.directories)
 
 
-@pytest.mark.parametrize("how", [pytest.param("stopped", marks=pytest.mark.long), "killed"])
+@pytest.mark.parametrize("how", ["stopped", "killed"])
+@pytest.mark.long
 def test_any_one_file_may_be_empty_zeroed_or_missing(how: str) -> None:
     disks, acked = written(how)
     victim = started(disks, acked).leader()

@@ -78,9 +78,8 @@ def test_a_quorum_leaves_the_same_trace_in_two_processes(seed: int) -> None:
     assert first == _run(program, "2")
 
 
-@pytest.mark.parametrize(
-    "program", [_CLUSTER.format(seed=3), pytest.param(_KAFKA, marks=pytest.mark.long)], ids=["seed 3", "Kafka clients"]
-)
+@pytest.mark.parametrize("program", [_CLUSTER.format(seed=3), _KAFKA], ids=["seed 3", "Kafka clients"])
+@pytest.mark.long
 def test_a_cluster_leaves_the_same_trace_in_two_processes(program: str) -> None:
     first = _run(program, "1")
     assert first.strip(), "the run says what came of it"

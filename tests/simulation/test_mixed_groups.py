@@ -36,7 +36,7 @@ class KafkaConsumer(ClassicMemberActor):
         """It reads no records, so it must not move the offsets of the real consumers."""
 
 
-@pytest.mark.parametrize("seed", [1, *further(2, 3)])
+@pytest.mark.parametrize("seed", [pytest.param(1, marks=pytest.mark.long), *further(2, 3)])
 def test_no_partition_has_two_owners_while_the_protocol_and_the_coordinator_change(seed: int) -> None:
     stage = GroupStage(seed, {"members": 1, "slow_us": 300_000, "session_ms": 8_000, "rebalance_ms": 8_000})
     stage.open()

@@ -62,7 +62,7 @@ def test_a_loss_of_power_of_all_loses_nothing(seed: int) -> None:
     assert report.premises["DURABLE"] >= 6  # each log of brokers and controllers was checked after the restart
 
 
-@pytest.mark.parametrize("seed", seeds(1, 2))
+@pytest.mark.parametrize("seed", seeds(1, 2, long=True))
 def test_without_the_flusher_it_is_noticed(seed: int) -> None:
     report = _all_lose_power(seed, flusher=False)
     assert report.violations
@@ -89,7 +89,8 @@ def test_without_the_flusher_clients_notice_too(seed: int) -> None:
     assert lost & {"lost-write", "unseen", "inconsistent-offsets", "realtime-order", "stale-latest"}, lost
 
 
-@pytest.mark.parametrize("place", [0, pytest.param(1, marks=pytest.mark.long)])
+@pytest.mark.parametrize("place", [0, 1])
+@pytest.mark.long
 def test_a_tail_that_rotted_away_is_not_what_all_go_by(place: int) -> None:
     """Above the recovery point damage looks like an unfinished write. The machine with the damaged log starts first,
     and the damaged records were acknowledged.

@@ -32,7 +32,7 @@ def _until_healed(seed: int, schedule: Schedule | None = None) -> tuple[str, Sch
     return traces[0], report.schedule
 
 
-@pytest.mark.parametrize("seed", [3, *further(4)])
+@pytest.mark.parametrize("seed", [pytest.param(3, marks=pytest.mark.long), *further(4)])
 def test_a_schedule_that_was_saved_plays_the_same_run(seed: int) -> None:
     trace, schedule = _until_healed(seed)
     saved = Schedule.load(schedule.dump())

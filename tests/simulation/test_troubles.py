@@ -82,6 +82,7 @@ def test_writes_go_on_beside_a_hung_disk(seed, victim):
 
 
 @pytest.mark.parametrize("durability", ["fsync", "os"])
+@pytest.mark.long
 def test_a_broker_with_slow_flushes_stays_out_and_leads_again_when_it_has_been_well_for_a_while(durability):
     cluster = Cluster(durability=durability).begin()
     first = cluster.leader()
@@ -121,8 +122,9 @@ def test_an_active_controller_with_a_hung_disk_resigns_and_is_still_named():
     assert [trouble.node for trouble in cluster.broker(cluster.active()).lifecycle.troubles] == [int(name[1])]
 
 
-@pytest.mark.parametrize("durability", ["fsync", pytest.param("os", marks=pytest.mark.long)])
+@pytest.mark.parametrize("durability", ["fsync", "os"])
 @pytest.mark.parametrize(("least_ms", "most_ms"), [(2_000, 2_000), (300, 4_000), (10**6, 10**6)])
+@pytest.mark.long
 def test_no_leader_changes_while_all_disks_are_slow_alike(durability, least_ms, most_ms):
     cluster = Cluster(durability=durability).begin()
     before = elections(cluster)
@@ -298,6 +300,7 @@ def test_the_simulator_notices_a_broker_that_does_not_give_way(hung_disk, monkey
     assert simulate(1, 2, options).violations[0].startswith("L11")
 
 
+@pytest.mark.long
 def test_the_end_of_a_lasting_fault_starts_no_member_that_its_group_has_no_room_for(monkeypatch):
     fault = lasting_faults.LastingFault("b1", hung_disk=True)
     monkeypatch.setattr(lasting_faults.LastingFault, "draw", lambda brokers, random: fault)

@@ -199,6 +199,7 @@ def test_a_forged_violation_is_found(invariant: str, forge: Callable[[Living], N
     assert_found(invariant, forge, shared)
 
 
+@pytest.mark.long
 def test_a_calm_cluster_breaks_none_of_these_promises_and_tests_all_of_them() -> None:
     living = Living()
     living.await_compaction()

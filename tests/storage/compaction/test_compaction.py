@@ -407,6 +407,7 @@ def test_a_log_that_was_never_compacted_refuses_a_hole() -> None:
 
 
 @pytest.mark.parametrize("slice_bytes", [100, 10_000])
+@pytest.mark.long
 def test_every_changed_byte_ends_the_cleaning_and_is_called_damage(slice_bytes: int) -> None:
     """This includes bytes that the CRC does not cover, because compaction writes the records that it read to a new
     file.
@@ -445,6 +446,7 @@ def test_a_disk_without_room_ends_the_cleaning_and_leaves_the_log_as_it_was() ->
     assert keeper.clean().stage is CompactionStage.DONE
 
 
+@pytest.mark.long
 def test_segments_that_expire_or_a_reset_meanwhile_make_a_cleaning_worthless() -> None:
     for moment in range(60):
         for reset in (False, True):

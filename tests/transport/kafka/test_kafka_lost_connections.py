@@ -57,6 +57,7 @@ def small_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SocketProtocol, "connection_made", connection_made)
 
 
+@pytest.mark.long
 def test_clients_that_vanish_while_they_are_answered_end_only_their_connections(loop: str, broker: StandIn) -> None:
     chance = Random(1)
     with opened(broker) as place:

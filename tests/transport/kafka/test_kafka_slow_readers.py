@@ -85,6 +85,7 @@ def test_more_is_read_at_once_while_few_clients_are_slow(loop: str) -> None:
         assert eventually(lambda: place.listener.state.budget.read_at_once == 4 * MIB)
 
 
+@pytest.mark.long
 def test_beyond_the_budget_clients_get_smaller_pieces_and_none_is_closed(loop: str) -> None:
     log = filled_log(4 * ANSWER)
     whole = bytes(log.read(0, 1 << 30, limit=log.end))
