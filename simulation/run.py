@@ -157,16 +157,17 @@ class Simulation:
     def _draw(self, seed: int) -> Swarm:
         """Return the random settings of the seed, with the changes from the options."""
         options = self.options
-        swarm = draw(
-            seed,
-            self.world,
-            options.shape,
-            clusters=options.clusters,
-            beyond=options.beyond,
-            intense=options.intense,
-        )
         if options.profile:
             swarm = draw_aimed(seed, self.world, options.profile)
+        else:
+            swarm = draw(
+                seed,
+                self.world,
+                options.shape,
+                clusters=options.clusters,
+                beyond=options.beyond,
+                intense=options.intense,
+            )
         if options.weights is not None:
             swarm = msgspec.structs.replace(swarm, weights=options.weights)
         wanted, figures = options.workloads, options.figures
