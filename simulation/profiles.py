@@ -8,7 +8,7 @@ from .swarm import Settings
 
 
 class Profile(NamedTuple):
-    """What a run does, and what its faults aim at."""
+    """The workloads of a run, and the sites that its faults aim at."""
 
     sites: str  # a regular expression that finds the names of this part's sites
     workloads: tuple[tuple[str, ...], ...]  # a seed takes one of these sets

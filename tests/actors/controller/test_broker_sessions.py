@@ -1,4 +1,4 @@
-"""What a controller stores about heartbeats."""
+"""A controller stores the last heartbeat of each broker."""
 
 from __future__ import annotations
 
