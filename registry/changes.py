@@ -33,7 +33,7 @@ OnChange = Callable[[str, str, int, int], None]
 class Changes:
     """The methods return when their records were read back. They raise RegistryError."""
 
-    def __init__(self, log: SchemaLog, lookup: Lookup, directory: Path, on_change: OnChange) -> None:
+    def __init__(self, log: SchemaLog, lookup: Lookup, directory: Path | None, on_change: OnChange) -> None:
         self._log, self._lookup, self._directory, self._on_change = log, lookup, directory, on_change
         self._highest_id = read_highest_id(directory)
         self._lock = asyncio.Lock()
@@ -43,6 +43,7 @@ class Changes:
     async def _turn(self) -> AsyncIterator[Subjects]:
         async with self._lock:
             await self._log.loaded.wait()
+            self._log.begin_turn()
             if self._log.unsettled:  # this record follows the one that is in doubt, so the state is certain after it
                 await self._reserve(self._log.subjects, 0)
             if self._log.subjects.overruled:
@@ -118,7 +119,7 @@ class Changes:
             write_highest_id(self._directory, self._highest_id)
         except OSError as error:
             raise RegistryError(Code.STORE_FAILED, f"The id could not be stored: {error}") from None
-        await self._log.write([(HIGHEST_ID, HighestId(self._highest_id))])
+        await self._log.reserve([(HIGHEST_ID, HighestId(self._highest_id))])
 
     # --- Deletion ---
 

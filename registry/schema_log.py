@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
 from ..client import AsyncAdmin, AsyncConsumer, AsyncProducer
@@ -27,8 +27,17 @@ RETRY_S = 0.05
 PATIENCE_S = 2.0  # for one answer of the cluster
 
 
-class _Unusable(BarnabasError):
+class Unusable(BarnabasError):
     """The topic exists, but cannot keep schemas, or is not the one that was read."""
+
+
+def check_topic(name: str, partitions: int, policy: str | None) -> None:
+    """Raise Unusable unless a topic with this `cleanup.policy` can keep schemas."""
+    if partitions != 1:
+        raise Unusable(f"the topic {name} has {partitions} partitions, expected one: delete it")
+    if policy != "compact":
+        advice = f"barnabas topic alter {name} --config cleanup.policy=compact"
+        raise Unusable(f"the topic {name} would delete old schemas: run `{advice}`")
 
 
 class SchemaLog:
@@ -65,11 +74,7 @@ class SchemaLog:
                 with suppress(TopicExists):
                     await admin.create_topic(TOPIC, 1, self._replication, CONFIGS, PATIENCE_S)
                 [topic] = await admin.describe_topics([TOPIC], timeout=PATIENCE_S)
-        if len(topic.partitions) != 1:
-            raise _Unusable(f"the topic {TOPIC} has {len(topic.partitions)} partitions, expected one: delete it")
-        if topic.configs.get("cleanup.policy") != "compact":
-            advice = f"barnabas topic alter {TOPIC} --config cleanup.policy=compact"
-            raise _Unusable(f"the topic {TOPIC} would delete old schemas: run `{advice}`")
+        check_topic(TOPIC, len(topic.partitions), topic.configs.get("cleanup.policy"))
 
     async def _read(self) -> None:
         consumer = AsyncConsumer(self._bootstrap, assignments=[(TOPIC, 0)])
@@ -77,13 +82,12 @@ class SchemaLog:
             self._bootstrap, linger_ms=0, max_record_bytes=RECORD_BYTES, delivery_timeout_ms=DELIVERY_MS
         )
         try:
-            self.subjects, self._position = Subjects(), 0
+            self._begin_reading()
             [end] = (await consumer.end_offsets([(TOPIC, 0)], timeout=PATIENCE_S)).values()
             while await consumer.position(TOPIC, 0) < end:
                 await self._poll(consumer)
-            before, self._overruled_before = self._overruled_before, dict(self.subjects.overruled)
-            if self.subjects.overruled not in ({}, before):
-                return  # read again: a record also looks late if a compaction has just removed the tombstone before it
+            if self._must_read_again():
+                return
             self.obstacle = unreadable = ""
             self.loaded.set()
             while True:
@@ -91,7 +95,7 @@ class SchemaLog:
                     await self._poll(consumer)
                     if self.obstacle == unreadable:
                         self.obstacle = ""
-                except (UnknownTopic, OffsetOutOfRange, _Unusable):
+                except (UnknownTopic, OffsetOutOfRange, Unusable):
                     raise
                 except BarnabasError as error:  # schemas are still served while the brokers are away
                     self.obstacle = unreadable = str(error)
@@ -102,15 +106,39 @@ class SchemaLog:
             finally:  # the end of the node's loop cancels this task a second time
                 await consumer.close(0)
 
+    def _begin_reading(self) -> None:
+        self.subjects, self._position = Subjects(), 0
+
+    def _must_read_again(self) -> bool:
+        """A record also looks late if a compaction has just removed the tombstone before it."""
+        before, self._overruled_before = self._overruled_before, dict(self.subjects.overruled)
+        return self.subjects.overruled not in ({}, before)
+
     async def _poll(self, consumer: AsyncConsumer) -> None:
         for record in await consumer.poll(PATIENCE_S, 2_000):
             if record.offset < self._position:
-                raise _Unusable(f"the topic {TOPIC} was created again")
+                raise Unusable(f"the topic {TOPIC} was created again")
             self._position = record.offset + 1
-            change = records.decode(record.key, record.value)
-            if change is not None:
-                self.subjects.apply(*change)
+            self._apply(record.key, record.value)
         self._progress.set()
+
+    def _apply(self, key: bytes | None, value: bytes | None) -> None:
+        change = records.decode(key, value)
+        if change is not None:
+            self.subjects.apply(*change)
+
+    # --- Changes. This log has one writer; `SharedLog` replaces these methods ---
+
+    async def answer(self, call: Callable[[], Awaitable[object]]) -> object:
+        """Run a call of the API."""
+        return await call()
+
+    def begin_turn(self) -> None:
+        """Note that the next writes are decided on the present state."""
+
+    async def reserve(self, changes: Sequence[records.Change]) -> None:
+        """Store the highest id, at the latest together with the next write. Raises RegistryError."""
+        await self.write(changes)
 
     async def write(self, changes: Sequence[records.Change]) -> None:
         """Write records, and return when they were read back. Raises RegistryError."""

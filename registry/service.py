@@ -35,12 +35,19 @@ def refusal(status: int, sentence: str, code: int = 0) -> Response:
 
 
 class RegistryService:
-    """Create it on the node's event loop. `directory` is the node's. `replication` is for a new topic."""
+    """Create it on the node's event loop. `directory` is the node's; None: it has none. `replication` is for a new
+    topic. A log may take the place of `bootstrap`.
+    """
 
     def __init__(
-        self, bootstrap: Bootstrap, directory: Path, on_change: OnChange = lambda *change: None, replication: int = -1
+        self,
+        bootstrap: Bootstrap | SchemaLog,
+        directory: Path | None,
+        on_change: OnChange = lambda *change: None,
+        replication: int = -1,
     ) -> None:
-        self._log, lookup = SchemaLog(bootstrap, replication), Lookup()
+        self._log = bootstrap if isinstance(bootstrap, SchemaLog) else SchemaLog(bootstrap, replication)
+        lookup = Lookup()
         self._changes = Changes(self._log, lookup, directory, on_change)
         self._api = Api(self._log, lookup, self._changes)
         self._tasks: list[asyncio.Task[None]] = []
@@ -88,7 +95,8 @@ class RegistryService:
         """After a timeout a record may still be written. The next change waits until that is certain."""
         try:
             async with asyncio.timeout(CHANGE_S):
-                return await self._api.answer(request.method, Call(request.target, request.body, permit))
+                call = Call(request.target, request.body, permit)
+                return await self._log.answer(lambda: self._api.answer(request.method, call))
         except TimeoutError:
             if self._log.loaded.is_set() and not self._log.unsettled:
                 raise RegistryError(Code.TIMEOUT, "The call timed out while schemas were parsed or compared.") from None

@@ -41,6 +41,7 @@ class Subjects:
         self.by_id: dict[int, dict[Key, Version]] = {}
         self.configs: dict[str | None, Config] = {}
         self.modes: dict[str | None, Mode] = {}
+        self.default_level: Level = "BACKWARD"  # while no record sets one
         self.highest_id = 0
         self.overruled: dict[Key, Value | None] = {}
         self._by_content: dict[Content, dict[Key, Version]] = {}
@@ -141,7 +142,7 @@ class Subjects:
 
     def level(self, subject: str | None) -> Level:
         own, common = self.configs.get(subject, Config()), self.configs.get(None, Config())
-        return own.compatibility_level or common.compatibility_level or "BACKWARD"
+        return own.compatibility_level or common.compatibility_level or self.default_level
 
     def normalizes(self, subject: str) -> bool:
         own, common = self.configs.get(subject, Config()), self.configs.get(None, Config())
