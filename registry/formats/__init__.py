@@ -6,15 +6,26 @@ from collections.abc import Callable, Sequence
 from importlib import import_module
 from typing import cast
 
-from .schema import Schema, Source
+from .schema import InvalidSchema, Schema, Source
 
 FORMATS = {"AVRO": "avro", "JSON": "json_schema", "PROTOBUF": "protobuf"}
 """The module of each format, by Confluent's name for it."""
 
 
-def parse(kind: str, text: str, references: Sequence[Source] = ()) -> Schema:
-    """Parse and validate a schema. `references` has all schemas that it needs, each after those that it needs itself.
-    Raises InvalidSchema.
+def read(kind: str, text: str, references: Sequence[Source] = (), *, strict: bool = False) -> Schema:
+    """Open each schema that this registry or Confluent's accepts. Raises InvalidSchema.
+
+    `references` has all schemas that it needs, each after those that it needs itself. With `strict`, the text of a
+    Protobuf schema is the one that Confluent prints.
     """
     module = import_module(f".{FORMATS[kind]}", __name__)
-    return cast("Callable[[str, Sequence[Source]], Schema]", module.parse)(text, references)
+    opener = module.as_written if strict and kind == "PROTOBUF" else module.parse
+    return cast("Callable[[str, Sequence[Source]], Schema]", opener)(text, references)
+
+
+def parse(kind: str, text: str, references: Sequence[Source] = ()) -> Schema:
+    """Like `read`, and also refuse a schema with a flaw."""
+    schema = read(kind, text, references)
+    if schema.flaw:
+        raise InvalidSchema(schema.flaw)
+    return schema

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import math
 from collections.abc import Callable, Sequence
@@ -79,6 +80,10 @@ def load_schemas(text: str, references: Sequence[Source]) -> tuple[Json, list[tu
 
 def dump(document: object, *, sort: bool = False) -> str:
     return json.dumps(document, ensure_ascii=False, separators=(",", ":"), sort_keys=sort)
+
+
+def digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
 
 
 def problem(place: str, rule: str, sentence: str) -> str:

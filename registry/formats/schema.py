@@ -25,9 +25,19 @@ class Schema(Protocol):
 
     @property
     def text(self) -> str:
-        """The form that the registry stores and serves. Two schemas with the same references are the same schema
-        exactly if their texts are equal, and parsing this text gives the same text again.
-        """
+        """The form in which the registry stores a new version. Parsing this text gives the same text again."""
+
+    @property
+    def identity(self) -> str:
+        """A digest that all spellings of a schema share. For Avro, it covers the types that references define."""
+
+    @property
+    def flaw(self) -> str:
+        """Why the registry by default refuses this schema as a new version, although Confluent's takes it; or empty."""
+
+    @property
+    def objection(self) -> str:
+        """Why Confluent's registry refuses this schema as a new version; or empty."""
 
     @property
     def normalized(self) -> str:
@@ -40,6 +50,9 @@ class Schema(Protocol):
         """Say why a reader with this schema cannot read all that `writer` allows, which has the same format. Each
         sentence names a field and the rule that it breaks.
         """
+
+    def objections_reading(self, writer: Schema) -> list[str]:
+        """Like `problems_reading`, by the rules of Confluent's registry."""
 
     def encode(self, document: bytes) -> bytes:
         """Turn JSON text into the bytes of a record that follow the schema id. Raises InvalidValue."""

@@ -7,28 +7,44 @@ work for a record.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from functools import cached_property
 
-from ..json_text import dump, load_schemas
-from ..schema import Schema, Source
+from ..json_text import load_schemas
+from ..schema import InvalidSchema, Schema, Source
 from . import decoding, encoding, resolution
-from .model import Type
-from .parser import parse_documents
+from .parser import Parsed, parse_documents
+from .printer import identity_of, print_schema
+
+_STRING_OR_COMMENT = re.compile(r"""("(?:[^"\\]|\\.)*+"?|/\*(?!.*?\*/).*)|//[^\n\r]*|/\*.*?\*/""", re.DOTALL)
 
 
-@dataclass(frozen=True)
 class AvroSchema:
-    text: str
-    normalized: str
-    root: Type
+    flaw = ""
+
+    def __init__(self, parsed: Parsed) -> None:
+        self.root, self._referenced, self.objection, _ = parsed
+        self.text = print_schema(self.root, self._referenced)
+
+    @cached_property
+    def identity(self) -> str:
+        return identity_of(self.root)
+
+    @cached_property
+    def normalized(self) -> str:
+        return print_schema(self.root, self._referenced, normalize=True)
 
     def formatted(self, name: str) -> str:
-        return self.text
+        return print_schema(self.root) if name == "resolved" else self.text
 
     def problems_reading(self, writer: Schema) -> list[str]:
         assert isinstance(writer, AvroSchema), "the caller compares schemas of one format"
         return resolution.problems(self.root, writer.root)
+
+    def objections_reading(self, writer: Schema) -> list[str]:
+        assert isinstance(writer, AvroSchema), "the caller compares schemas of one format"
+        return resolution.problems(self.root, writer.root, like_java=True)
 
     def encode(self, document: bytes) -> bytes:
         return encoding.encode(self.root, document)
@@ -38,6 +54,17 @@ class AvroSchema:
 
 
 def parse(text: str, references: Sequence[Source] = ()) -> AvroSchema:
-    document, others = load_schemas(text, references)
-    root, normal = parse_documents(document, others)
-    return AvroSchema(dump(document), dump(normal, sort=True), root)
+    plain = [Source(name, _without_comments(other)) for name, other in references]
+    parsed = parse_documents(*load_schemas(_without_comments(text), plain))
+    schema = AvroSchema(parsed)
+    # A definition that moves may lie too deep, or hide a type without a namespace.
+    if parsed.is_reordered and identity_of(parse_documents(*load_schemas(schema.text, plain)).root) != schema.identity:
+        raise InvalidSchema("a name means another type if each type is defined at its first use; define it there")
+    return schema
+
+
+def _without_comments(text: str) -> str:
+    """Java's library allows comments. Blanks take their place, so that an error names the right line and column."""
+    if "//" not in text and "/*" not in text:
+        return text
+    return _STRING_OR_COMMENT.sub(lambda found: found[1] or re.sub(r"[^\n]", " ", found[0]), text)

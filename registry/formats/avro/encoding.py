@@ -21,8 +21,8 @@ FLOATS = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
 DECIMAL_DIGITS = 1_000  # a longer decimal is treated as bytes, since conversion takes quadratic time
 TOO_LARGE = f"the value is nested more than {MAX_NESTING} deep, or takes over {MAX_STEPS} steps more than its size"
 
-_NUMERAL = re.compile(r"-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?")
-_NOT_FINITE = ("NaN", "Infinity", "-Infinity")
+NUMERAL = re.compile(r"-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?")
+NOT_FINITE = ("NaN", "Infinity", "-Infinity")
 _SHAPES = {"null": type(None), "boolean": bool, "string": str, "array": list, "map": dict, "record": dict}
 
 
@@ -76,7 +76,7 @@ def _has_shape(expected: Type, value: Json) -> bool:
     if not isinstance(value, str):
         return False
     if kind in FLOATS:
-        return value in _NOT_FINITE
+        return value in NOT_FINITE
     if kind == "enum":
         return value in expected.positions
     return (kind == "bytes" or len(value) == expected.size) and max(value, default="") <= "\xff"
@@ -111,7 +111,7 @@ class _Writer:
         elif kind != "null":
             if is_default and not isinstance(value, str):  # other readers know only bytes as a decimal's default
                 raise _mismatch(expected, value, path)
-            if expected.decimal and not is_default and isinstance(value, str) and _NUMERAL.fullmatch(value):
+            if expected.decimal and not is_default and isinstance(value, str) and NUMERAL.fullmatch(value):
                 raise InvalidValue(f"{field_at(path)} is {shown(value)}, expected a decimal without quotes")
             data = value.encode("latin-1") if isinstance(value, str) else self._decimal(expected, value, path)
             if kind == "bytes":

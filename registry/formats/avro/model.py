@@ -13,23 +13,27 @@ NO_DEFAULT: Json = object()
 @dataclass(eq=False, repr=False, slots=True)
 class Field:
     type: Type
-    default: Json  # or NO_DEFAULT
+    default: Json  # or NO_DEFAULT, also if it does not fit the type
     aliases: list[str]
-    has_wrong_default: bool = False  # Confluent's registry accepts one, but no reader can use it
+    stated: dict[str, Json]  # doc, default and order, as far as they are printed; this default may be a wrong one
+    properties: dict[str, Json]  # the attributes that Avro does not know
 
 
 @dataclass(eq=False, repr=False, slots=True)
 class Type:
     kind: str  # a primitive, or record, enum, fixed, array, map or union
     name: str = ""  # with its namespace; empty unless this is a record, an enum or a fixed
-    aliases: frozenset[tuple[str, str]] = frozenset()  # each a namespace and a name
+    aliases: dict[tuple[str, str], None] = field(default_factory=dict)  # each a namespace and a name
     fields: dict[str, Field] = field(default_factory=dict)
     symbols: list[str] = field(default_factory=list)
     positions: dict[str, int] = field(default_factory=dict)  # of an enum's symbols, or of a union's labels
-    has_default: bool = False  # of an enum
+    default: str | None = None  # of an enum that has one
     size: int = 0
     parts: list[Type] = field(default_factory=list)  # the branches of a union, or the element of an array or a map
     decimal: tuple[int, int] | None = None  # precision and scale
+    is_error: bool = False  # a record that is declared as an error
+    doc: str | None = None  # of a named type that has one
+    properties: dict[str, Json] = field(default_factory=dict)  # the other attributes, also those of logical types
 
     @property
     def label(self) -> str:

@@ -1,155 +1,235 @@
-"""Validates the JSON of an Avro schema, and builds its types and its normal form.
+"""Validates the JSON of an Avro schema, and builds its types.
 
-The normal form keeps all that has a meaning, also defaults, docs and unknown attributes. It has one spelling for each
-name and each primitive, and sorted aliases.
+It accepts what Avro's Java library accepts with its checks of namespaces and defaults turned off. What these checks
+would refuse becomes the objection, since Confluent's registry turns them on for a new schema.
 """
 
 from __future__ import annotations
 
 import math
 import re
+from typing import NamedTuple
 
 from ..json_text import Budget, Json, TooComplex, short, shown
 from ..schema import InvalidSchema
-from .encoding import TOO_LARGE, fits_as_default
+from .encoding import BITS, FLOATS, NOT_FINITE, NUMERAL, TOO_LARGE, fits_as_default
 from .model import NO_DEFAULT, PRIMITIVES, Field, Type
+from .printer import same_definition
 
 MAX_NAME = 500  # with its namespace, which each type inside repeats
 
 # Wider than the specification: Java allows all letters, and Debezium writes a server's name into the namespace.
 _NAME = re.compile(r"[^\W\d]\w*")
 _FULL_NAME = re.compile(rf"(?:[^.\s]+\.)*{_NAME.pattern}")
+_STRICT_NAME = re.compile(r"(?:[A-Za-z_]\w*\.)*[A-Za-z_]\w*", re.ASCII)
 _NAMED = ("record", "error", "enum", "fixed")
-_USUAL_ORDER = ("order", "ascending")
+_OF_TYPES = frozenset(("type", "name", "namespace", "doc", "aliases", "fields", "symbols", "items", "values", "size"))
+_OF_FIELDS = frozenset(("name", "type", "doc", "default", "order", "aliases"))
 _SHAPES = {str: "a string", list: "an array", int: "a whole number"}
+_JAVAS_SHAPES: dict[str, tuple[type, ...]] = {
+    "null": (type(None),),
+    "boolean": (bool,),
+    "array": (list,),
+    "map": (dict,),
+    "record": (dict,),
+    **dict.fromkeys(FLOATS, (int, float)),
+}
 _PRIMITIVE_TYPES = {kind: Type(kind) for kind in PRIMITIVES}
 
 
-def parse_documents(document: Json, references: list[tuple[str, Json]]) -> tuple[Type, Json]:
-    """Return the type and the normal form of a schema, which may use the named types of the references."""
+class Parsed(NamedTuple):
+    root: Type
+    referenced: list[Type]  # the named types that the references define
+    objection: str
+    is_reordered: bool  # a type is used before its definition
+
+
+def parse_documents(document: Json, references: list[tuple[str, Json]]) -> Parsed:
     parser = _Parser()
     for name, other in references:
         parser.parse(other, f"the reference `{short(name)}`")
-    return parser.parse(document, "the schema")
+    referenced = list(parser.named.values())
+    root = parser.parse(document, "the schema")
+    return Parsed(root, referenced, parser.objection, parser.is_reordered)
 
 
 class _Parser:
     def __init__(self) -> None:
-        self._named: dict[str, Type] = {}
-        self._definitions: dict[str, Json] = {}  # the normal form of each named type
-        self._own: set[str] = set()  # the names that the current document defines
-        self._defaults: list[tuple[Field, str]] = []  # checked last, when recursive types are whole
-        self._budget = Budget()
+        self.named: dict[str, Type] = {}
+        self.objection = ""
+        self.is_reordered = False
+        self._awaited: dict[str, tuple[Type, str]] = {}  # used and not yet defined, each with its refusal
+        self._repeated: list[Type] = []  # second definitions; checked last, when recursive types are whole
+        self._defaults: list[tuple[Field, str]] = []  # likewise
+        self._budget, self._javas_budget = Budget(), Budget()
 
-    def parse(self, document: Json, place: str) -> tuple[Type, Json]:
-        self._own.clear()
+    def parse(self, document: Json, place: str) -> Type:
+        self._repeated.clear()
         self._defaults.clear()
         parsed = self._type(document, "", place)
+        for _, refusal in self._awaited.values():
+            raise InvalidSchema(refusal)
+        for again in self._repeated:
+            if not same_definition(self.named[again.name], again):
+                raise InvalidSchema(f"{place} defines `{again.name}` a second time, but it was defined differently")
         for field, where in self._defaults:
-            try:
-                if not fits_as_default(field.type, field.default, self._budget):
-                    field.default, field.has_wrong_default = NO_DEFAULT, True
-            except (TooComplex, RecursionError):
-                raise InvalidSchema(f"{where} has a wrong default: {TOO_LARGE}") from None
+            self._check_default(field, where)
         return parsed
 
-    def _type(self, given: Json, namespace: str, place: str) -> tuple[Type, Json]:
+    def _check_default(self, field: Field, place: str) -> None:
+        try:
+            if not self.objection and not _java_takes_default(field, self._javas_budget):
+                self.objection = f"{place} has the default {shown(field.default)}, expected {field.type}"
+        except (TooComplex, RecursionError):
+            self.objection = f"{place} has a wrong default: {TOO_LARGE}"
+        try:
+            if not fits_as_default(field.type, field.default, self._budget):
+                field.default = NO_DEFAULT
+        except (TooComplex, RecursionError):
+            raise InvalidSchema(f"{place} has a wrong default: {TOO_LARGE}") from None
+
+    def _type(self, given: Json, namespace: str, place: str) -> Type:
         if isinstance(given, list):
             return self._union(given, namespace, place)
         if isinstance(given, str):
-            found = self._known(given, namespace, place)
-            return found, _relative(found.label, namespace)
+            return self._known(given, namespace, place)
         if not isinstance(given, dict):
             raise InvalidSchema(f"{place} has {shown(given)} as a type, expected a name, an object or an array")
         kind = _attribute(given, "type", str, place)
         if kind in _NAMED:
             return self._definition(given, namespace, place)
+        if kind not in ("array", "map", *PRIMITIVES):
+            return self._known(kind, namespace, place)
+        parsed = Type(kind, properties=_without(given, _OF_TYPES))
         if kind in ("array", "map"):
-            key = "items" if kind == "array" else "values"
-            element, normal = self._type(_attribute(given, key, object, place), namespace, place)
-            return Type(kind, parts=[element]), {**given, key: normal}
-        found = self._known(kind, namespace, place)
-        if kind == "bytes":
-            found = Type(kind, decimal=_decimal(given, math.inf))
-        label = _relative(found.label, namespace)
-        return found, label if len(given) == 1 else {**given, "type": label}
+            element = _attribute(given, "items" if kind == "array" else "values", object, place)
+            parsed.parts.append(self._type(element, namespace, place))
+        elif kind == "bytes":
+            parsed.decimal = _decimal(given, math.inf)
+        return parsed
 
     def _known(self, name: str, namespace: str, place: str) -> Type:
-        found = _PRIMITIVE_TYPES.get(name) or self._named.get(_qualified(name, namespace)) or self._named.get(name)
-        if found is None:
-            raise InvalidSchema(f"{place} has the type `{short(name)}`, which is not defined before or in a reference")
-        return found
+        full = _qualified(name, namespace)
+        if found := _PRIMITIVE_TYPES.get(name) or self.named.get(full) or self.named.get(name):
+            return found
+        refusal = f"{place} has the type `{short(name)}`, which neither the schema nor a reference defines"
+        if not name or len(full) > MAX_NAME:
+            raise InvalidSchema(refusal)
+        self.is_reordered = True
+        return self._awaited.setdefault(full, (Type("record", full), refusal))[0]
 
-    def _union(self, given: list[Json], namespace: str, place: str) -> tuple[Type, Json]:
-        union, normals = Type("union"), []
+    def _union(self, given: list[Json], namespace: str, place: str) -> Type:
+        union = Type("union")
         for position, branch in enumerate(given):
             if isinstance(branch, list):
                 raise InvalidSchema(f"{place} has a union directly inside a union")
-            part, normal = self._type(branch, namespace, place)
+            part = self._type(branch, namespace, place)
             if union.positions.setdefault(part.label, position) != position:
-                raise InvalidSchema(f"{place} has a union with `{part.label}` twice")
+                raise InvalidSchema(f"{place} has a union with `{short(part.label)}` twice")
             union.parts.append(part)
-            normals.append(normal)
-        return union, normals
+        return union
 
-    def _definition(self, given: dict[str, Json], outer: str, place: str) -> tuple[Type, Json]:
+    def _definition(self, given: dict[str, Json], outer: str, place: str) -> Type:
         stated = outer if given.get("namespace") is None else _attribute(given, "namespace", str, place)
         name = _qualified(_attribute(given, "name", str, place), stated)
-        namespace, _, simple = name.rpartition(".")
-        _check_name(name, place, dotted=True)
-        if simple in PRIMITIVES:
+        self._check_name(name, place, dotted=True)
+        if name in PRIMITIVES:
             raise InvalidSchema(f"{place} defines `{name}`, which is the name of a primitive type")
-        if name in self._own:
-            raise InvalidSchema(f"{place} defines `{name}` a second time; use only its name there")
-        self._own.add(name)
-        kind = "record" if given["type"] == "error" else given["type"]
-        place = f"the {kind} `{name}`"
-        split = [alias.rpartition(".") for alias in _aliases(given, place)]
-        aliases = frozenset((space if dot else namespace, alias) for space, dot, alias in split)
-        defined = self._named[name] = Type(kind, name, aliases)
-        normal = {key: value for key, value in given.items() if key not in ("namespace", "aliases")} | {"name": simple}
-        if aliases:
-            normal["aliases"] = sorted(alias if space == namespace else f"{space}.{alias}" for space, alias in aliases)
-        if kind == "record":
-            normal["fields"] = [
-                self._field(field, defined, place) for field in _attribute(given, "fields", list, place)
-            ]
-        elif kind == "enum":
-            _fill_enum(defined, given, place)
+        defined = self._awaited.pop(name)[0] if name in self._awaited else Type("record", name)
+        if self.named.setdefault(name, defined) is not defined:
+            self._repeated.append(defined)
+        defined.is_error = given["type"] == "error"
+        defined.kind = "record" if defined.is_error else given["type"]
+        defined.doc = given["doc"] if isinstance(given.get("doc"), str) else None
+        defined.properties = _without(given, _OF_TYPES)
+        place, namespace = f"the {defined}", name.rpartition(".")[0]
+        for space, dot, alias in (alias.rpartition(".") for alias in _aliases(given, place)):
+            self._object_to_name(alias, place)
+            defined.aliases[space if dot else namespace, alias] = None
+        if defined.kind == "record":
+            for field in _attribute(given, "fields", list, place):
+                self._field(field, defined, place)
+        elif defined.kind == "enum":
+            self._fill_enum(defined, given, place)
         else:
             _fill_fixed(defined, given, place)
-        if self._definitions.setdefault(name, normal) != normal:
-            raise InvalidSchema(f"{place} is defined differently in a reference")
-        return defined, normal if namespace == outer else normal | {"namespace": namespace}
+        return self.named[name]
 
-    def _field(self, given: Json, record: Type, place: str) -> Json:
+    def _field(self, given: Json, record: Type, place: str) -> None:
         if not isinstance(given, dict):
             raise InvalidSchema(f"{place} has {shown(given)} as a field, expected an object")
         name = _attribute(given, "name", str, f"a field of {place}")
-        _check_name(name, place)
+        self._check_name(name, place)
         if name in record.fields:
             raise InvalidSchema(f"{place} has the field `{name}` twice")
         namespace, _, simple = record.name.rpartition(".")
         place = f"the field `{short(f'{simple}.{name}')}`"
-        if str(given.get("order", "ignore")).lower() not in ("ascending", "descending", "ignore"):
+        order = str(given.get("order", "ascending")).lower()
+        if order not in ("ascending", "descending", "ignore"):
             raise InvalidSchema(f"{place} has an `order` that is not ascending, descending or ignore")
-        parsed, normal = self._type(_attribute(given, "type", object, place), namespace, place)
-        field = record.fields[name] = Field(parsed, given.get("default", NO_DEFAULT), _aliases(given, place))
-        if field.default is not NO_DEFAULT:
+        parsed = self._type(_attribute(given, "type", object, place), namespace, place)
+        default: Json = given.get("default", NO_DEFAULT)
+        is_quoted = parsed.kind in FLOATS and isinstance(default, str) and NUMERAL.fullmatch(default)
+        if is_quoted and math.isfinite(float(default)):
+            default = float(default)
+        stated: Json = {"doc": given["doc"]} if isinstance(given.get("doc"), str) else {}
+        field = record.fields[name] = Field(
+            parsed, default, _aliases(given, place), stated, _without(given, _OF_FIELDS)
+        )
+        if default is not NO_DEFAULT:
+            stated["default"] = default
             self._defaults.append((field, place))
-        rest = {key: value for key, value in given.items() if key != "aliases" and (key, value) != _USUAL_ORDER}
-        return rest | {"type": normal} | ({"aliases": sorted(set(field.aliases))} if field.aliases else {})
+        if order != "ascending":
+            stated["order"] = order
+
+    def _fill_enum(self, enum: Type, given: dict[str, Json], place: str) -> None:
+        enum.symbols = _attribute(given, "symbols", list, place)
+        for position, symbol in enumerate(enum.symbols):
+            self._check_name(symbol, place)
+            if enum.positions.setdefault(symbol, position) != position:
+                raise InvalidSchema(f"{place} has the symbol `{symbol}` twice")
+        enum.default = enum.properties.pop("default", None)
+        if enum.default is not None and enum.default not in enum.symbols:
+            raise InvalidSchema(f"{place} has the default {shown(enum.default)}, which is not one of its symbols")
+
+    def _check_name(self, name: object, place: str, *, dotted: bool = False) -> None:
+        if isinstance(name, str) and len(name) > MAX_NAME:
+            raise InvalidSchema(f"{place} has a name of more than {MAX_NAME} characters")
+        if not isinstance(name, str) or not (_FULL_NAME if dotted else _NAME).fullmatch(name):
+            raise InvalidSchema(
+                f"{place} has the name {shown(name)}, expected letters, digits and _, and no digit first"
+            )
+        self._object_to_name(name, place)
+
+    def _object_to_name(self, name: str, place: str) -> None:
+        if not self.objection and not _STRICT_NAME.fullmatch(name):
+            self.objection = f"{place} has the name {shown(name)}, expected A-Z, a-z, digits and _, and no digit first"
 
 
-def _fill_enum(enum: Type, given: dict[str, Json], place: str) -> None:
-    enum.symbols = _attribute(given, "symbols", list, place)
-    for position, symbol in enumerate(enum.symbols):
-        _check_name(symbol, place)
-        if enum.positions.setdefault(symbol, position) != position:
-            raise InvalidSchema(f"{place} has the symbol `{symbol}` twice")
-    enum.has_default = given.get("default") is not None
-    if enum.has_default and given["default"] not in enum.symbols:
-        raise InvalidSchema(f"{place} has the default {shown(given['default'])}, which is not one of its symbols")
+def _java_takes_default(field: Field, budget: Budget) -> bool:
+    budget.spend()
+    if "default" not in field.stated:
+        return False
+    default = field.stated["default"]
+    return (field.type.kind in FLOATS and default in NOT_FINITE) or _java_takes(field.type, default, budget)
+
+
+def _java_takes(expected: Type, value: Json, budget: Budget) -> bool:
+    """Java checks less than a reader needs: any string passes as a symbol, or as the bytes of a fixed."""
+    budget.spend()
+    kind = expected.kind
+    if kind == "union":
+        return any(_java_takes(part, value, budget) for part in expected.parts)
+    if kind in BITS:
+        return type(value) is int and max(value, ~value).bit_length() < BITS[kind]
+    if type(value) not in _JAVAS_SHAPES.get(kind, (str,)):
+        return False
+    if kind in ("array", "map"):
+        return all(_java_takes(expected.parts[0], one, budget) for one in (value.values() if kind == "map" else value))
+    return all(
+        _java_takes(field.type, value[name], budget) if name in value else _java_takes_default(field, budget)
+        for name, field in expected.fields.items()
+    )
 
 
 def _fill_fixed(fixed: Type, given: dict[str, Json], place: str) -> None:
@@ -180,19 +260,11 @@ def _aliases(given: dict[str, Json], place: str) -> list[str]:
     aliases: list[str] = _attribute(given, "aliases", list, place) if "aliases" in given else []
     if not all(isinstance(alias, str) for alias in aliases):
         raise InvalidSchema(f"{place} has an alias that is not a string")
-    return aliases
+    return list(dict.fromkeys(aliases))
 
 
-def _check_name(name: object, place: str, *, dotted: bool = False) -> None:
-    if isinstance(name, str) and len(name) > MAX_NAME:
-        raise InvalidSchema(f"{place} has a name of more than {MAX_NAME} characters")
-    if not isinstance(name, str) or not (_FULL_NAME if dotted else _NAME).fullmatch(name):
-        raise InvalidSchema(f"{place} has the name {shown(name)}, expected letters, digits and _, and no digit first")
-
-
-def _relative(name: str, namespace: str) -> str:
-    space, _, simple = name.rpartition(".")
-    return simple if space == namespace else name
+def _without(given: dict[str, Json], keys: frozenset[str]) -> dict[str, Json]:
+    return {key: value for key, value in given.items() if key not in keys}
 
 
 def _qualified(name: str, namespace: str) -> str:

@@ -2,6 +2,9 @@
 
 The rules leave no choice, since a union's branch is chosen by its kind and name alone. So each pair of types is checked
 once, from a queue, and recursive types need nothing special.
+
+Confluent's registry asks Avro's Java library, which differs in four ways. It ignores decimals, and counts a wrong
+default. It refuses a field that matches two of the writer's. It tries each branch of a union whose name matches.
 """
 
 from __future__ import annotations
@@ -22,18 +25,20 @@ _PROMOTIONS = {
 }
 
 
-def problems(reader: Type, writer: Type) -> list[str]:
+def problems(reader: Type, writer: Type, *, like_java: bool = False) -> list[str]:
     try:
-        return list(islice(_Resolution().problems(reader, writer), PROBLEMS_TOLD))
-    except TooComplex:
+        return list(islice(_Resolution(like_java, Budget(), set()).problems(reader, writer), PROBLEMS_TOLD))
+    except (TooComplex, RecursionError):
         return [TOO_COMPLEX]
 
 
 class _Resolution:
-    def __init__(self) -> None:
+    def __init__(self, like_java: bool, budget: Budget, seen: set[tuple[Type, Type]]) -> None:
+        self._like_java = like_java
         self._waiting: deque[tuple[Type, Type, str]] = deque()
-        self._seen: set[tuple[Type, Type]] = set()  # pairs of named types
-        self._budget = Budget()
+        self._seen = seen  # pairs of named types
+        self._budget = budget
+        self._rivals: dict[Type, dict[str, list[Type]]] = {}  # of each union, the branches that answer to a simple name
 
     def problems(self, reader: Type, writer: Type) -> Iterator[str]:
         self._waiting.append((reader, writer, "the schema"))
@@ -64,11 +69,28 @@ class _Resolution:
             yield problem(place, "TYPE_MISMATCH", f"the reader's {reader} cannot read the writer's {writer}")
 
     def _branch(self, union: Type, writer: Type) -> Type | None:
+        if self._like_java and writer.name and len(rivals := self._rivals_for(union, writer)) > 1:
+            return next((branch for branch in rivals if self._can_read(branch, writer)), rivals[0])
         position = union.positions.get(writer.label)
         if position is not None and _matches(union.parts[position], writer):
             return union.parts[position]
         self._budget.spend(len(union.parts))
         return next((branch for branch in union.parts if _matches(branch, writer)), None)
+
+    def _rivals_for(self, union: Type, writer: Type) -> list[Type]:
+        if union not in self._rivals:
+            self._rivals[union] = {}
+            for branch in union.parts:
+                self._budget.spend(1 + len(branch.aliases))
+                for name in {_simple(branch.name), *(alias for _, alias in branch.aliases)}:
+                    self._rivals[union].setdefault(name, []).append(branch)
+        rivals = self._rivals[union].get(_simple(writer.name), [])
+        self._budget.spend(len(rivals) // 4)
+        return sorted((one for one in rivals if _matches(one, writer)), key=lambda one: one.name != writer.name)
+
+    def _can_read(self, reader: Type, writer: Type) -> bool:
+        self._budget.spend(len(self._seen) // 16)
+        return not any(_Resolution(True, self._budget, self._seen.copy()).problems(reader, writer))
 
     def _contents(self, reader: Type, writer: Type, place: str) -> Iterator[str]:
         if reader.name:
@@ -84,14 +106,14 @@ class _Resolution:
                 "FIXED_SIZE_MISMATCH",
                 f"the reader's {reader} has {reader.size} bytes, the writer's {writer.size}",
             )
-        if reader.decimal and writer.decimal and reader.decimal != writer.decimal:
+        if reader.decimal and writer.decimal and reader.decimal[1] != writer.decimal[1] and not self._like_java:
             yield problem(
                 place,
                 "TYPE_MISMATCH",
-                f"the reader's decimal{reader.decimal} is not the writer's decimal{writer.decimal}",
+                f"the reader's decimal{reader.decimal} has another scale than the writer's decimal{writer.decimal}",
             )
         missing = [symbol for symbol in writer.symbols if symbol not in reader.positions]
-        if missing and not reader.has_default:
+        if missing and reader.default is None:
             yield problem(
                 place,
                 "MISSING_ENUM_SYMBOLS",
@@ -100,11 +122,14 @@ class _Resolution:
         for name, field in reader.fields.items():
             self._budget.spend(len(field.aliases))
             place = f"the field `{short(f'{_simple(reader.name)}.{name}')}`"
-            written = next((writer.fields[known] for known in (name, *field.aliases) if known in writer.fields), None)
-            if written is not None:
-                self._waiting.append((field.type, written.type, place))
-            elif field.default is NO_DEFAULT:
-                lack = "a default that does not fit its type" if field.has_wrong_default else "no default"
+            written = [known for known in (name, *field.aliases) if known in writer.fields]
+            if len(written) > 1 and self._like_java:
+                both = f"`{short(written[0])}` and `{short(written[1])}`"
+                yield problem(place, "AMBIGUOUS_ALIAS", f"with its aliases it matches the writer's {both}")
+            elif written:
+                self._waiting.append((field.type, writer.fields[written[0]].type, place))
+            elif field.default is NO_DEFAULT and not (self._like_java and "default" in field.stated):
+                lack = "a default that does not fit its type" if "default" in field.stated else "no default"
                 yield problem(
                     place, "READER_FIELD_MISSING_DEFAULT_VALUE", f"the writer lacks it, and the reader has {lack}"
                 )

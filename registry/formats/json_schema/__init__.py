@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from ..json_text import dump, load, load_schemas
+from ..json_text import digest, dump, load, load_schemas
 from ..schema import InvalidValue, Schema, Source
 from . import inclusion
 from .model import Node
@@ -20,6 +20,12 @@ class JsonSchema:
     text: str
     normalized: str
     root: Node
+    objection: str = ""
+    flaw = ""
+
+    @property
+    def identity(self) -> str:
+        return digest(self.text)
 
     def formatted(self, name: str) -> str:
         return self.text
@@ -27,6 +33,9 @@ class JsonSchema:
     def problems_reading(self, writer: Schema) -> list[str]:
         assert isinstance(writer, JsonSchema), "the caller compares schemas of one format"
         return inclusion.problems(self.root, writer.root)
+
+    def objections_reading(self, writer: Schema) -> list[str]:
+        return self.problems_reading(writer)
 
     def encode(self, document: bytes) -> bytes:
         check_value(self.root, load(document, InvalidValue, "the value"), len(document))

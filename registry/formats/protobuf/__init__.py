@@ -15,6 +15,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import DecodeError
 
+from ..json_text import digest
 from ..schema import InvalidSchema, Schema, Source
 from .compatibility import problems_reading
 from .compiler import File, compile_schema
@@ -57,7 +58,12 @@ def _read(text: str) -> File:
     return file
 
 
+as_written = parse
+
+
 class ProtobufSchema:
+    flaw = objection = ""
+
     def __init__(self, files: Sequence[FileDescriptorProto]):
         """`files` is a result of `compile_schema`."""
         self._proto = files[-1]
@@ -69,6 +75,7 @@ class ProtobufSchema:
         except (TypeError, DecodeError, RecursionError) as error:
             raise InvalidSchema(f"the Protobuf library cannot load the schema: {error!s:.500}") from None
         self.messages = message_indexes(self._proto)
+        self.identity = digest(self.text)
 
     @cached_property
     def normalized(self) -> str:
@@ -80,6 +87,9 @@ class ProtobufSchema:
     def problems_reading(self, writer: Schema) -> list[str]:
         assert isinstance(writer, ProtobufSchema)
         return problems_reading(self._file, writer._file)
+
+    def objections_reading(self, writer: Schema) -> list[str]:
+        return self.problems_reading(writer)
 
     @cached_property
     def _payloads(self) -> Payloads:

@@ -36,7 +36,7 @@ PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}
         (record(name="a-b"), 'the name "a-b"'),
         (record(name="n..R"), 'the name "n..R"'),
         (record(name="n.1R"), 'the name "n.1R"'),
-        (record(name="n.int"), "primitive"),
+        (record(name="int"), "primitive"),
         (record(aliases="b"), "as `aliases`"),
         (record(order="up"), "`order`"),
         (record() | {"fields": record()["fields"] * 2}, "the field `a` twice"),

@@ -107,7 +107,7 @@ CHANGES = {
     "long to timestamp": ("long", logical("long", "timestamp-millis"), FULL, ""),
     "bytes to decimal": ("bytes", decimal(9, 2), FULL, ""),
     "the scale of a decimal": (of(decimal(9, 2)), of(decimal(9, 3)), NEITHER, "`R.a` decimal"),
-    "the precision of a decimal": (decimal(9, 2), decimal(10, 2), NEITHER, ""),
+    "the precision of a decimal": (decimal(9, 2), decimal(10, 2), FULL, ""),
     "an invalid decimal is bytes": (decimal(9, 2), decimal(2, 9), FULL, ""),
 }
 
