@@ -27,14 +27,22 @@ if TYPE_CHECKING:
 
 
 def run_container(arguments: argparse.Namespace) -> int:
-    from ..cluster.container.container_data import container_service, install_secrets, mounted_volume, prepare_broker
+    from ..cluster.container.container_data import (
+        container_service,
+        install_secrets,
+        is_only_a_registry,
+        mounted_volume,
+        prepare_broker,
+    )
     from ..cluster.container.registry_environment import read_registry
     from ..cluster.launch.companion import companion
 
     if arguments.make_secrets:
         return _make_secrets(data_of(arguments))
+    if is_only_a_registry(os.environ, data_of(arguments)):
+        return _run_registry(arguments)
     service = container_service(os.environ)
-    registry = read_registry(os.environ, service.listeners, alone=len(service.config.nodes) == 1)
+    registry = read_registry(os.environ, service.listeners, alone=service.alone)
     service = _with_metrics(service, arguments.metrics or os.environ.get(METRICS))
     log = json_log(arguments, service.node_id)
     warn = say if log is None else log.text
@@ -48,7 +56,7 @@ def run_container(arguments: argparse.Namespace) -> int:
     service = service._replace(log_dir=service.log_dir or mounted_volume(os.environ))
     install_secrets(service, data_of(arguments))
     with ExitStack() as beside_the_node:
-        if len(service.config.nodes) == 1:
+        if service.alone:
             formatted = prepare_broker(service, data_of(arguments), warn, registry.http)
             [node] = formatted.config.brokers
         else:
@@ -69,6 +77,37 @@ def run_container(arguments: argparse.Namespace) -> int:
             tell(f"node {beside.id} is a schema registry at {beside.http}")
             beside_the_node.enter_context(companion(formatted, beside.id, tell))
         return run_in_foreground(formatted, node.id, service.users, json_log(arguments, node.id))
+
+
+def _run_registry(arguments: argparse.Namespace) -> int:
+    import asyncio
+
+    from ..actors.events.registry import RegistryServing
+    from ..actors.kernel import Event
+    from ..cluster.container.registry_service import read_registry_alone
+    from ..cluster.node.registry_alone import serve_registry
+    from ..cluster.node.registry_libraries import need_libraries
+    from ..transport.node_loop import loop_factory
+
+    def emit(event: Event) -> None:
+        if log is not None:
+            log.event(event)
+        if isinstance(event, RegistryServing):
+            print(f"the registry serves (subjects: {event.subjects}, schemas: {event.schemas})", flush=True)
+
+    listeners, store, cross_origin, unused = read_registry_alone(os.environ)
+    need_libraries()
+    log = json_log(arguments, 0)
+    warn = say if log is None else log.text
+    if arguments.metrics or os.environ.get(METRICS):
+        unused.append("--metrics" if arguments.metrics else METRICS)
+    if unused:
+        warn(f"these settings have no effect: {', '.join(unused)}")
+    places = ", ".join(listener.plain for listener in listeners)
+    print(f"a schema registry at {places}, with the topic {store.topic} of {','.join(store.servers)}", flush=True)
+    with asyncio.Runner(loop_factory=loop_factory()) as runner:
+        runner.run(serve_registry(listeners, store, cross_origin, emit, warn))
+    return 0
 
 
 def _make_secrets(data: Path) -> int:

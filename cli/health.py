@@ -1,6 +1,7 @@
 """`health`: one line and an exit code, for probes and scripts."""
 
 import argparse
+import os
 import time
 from itertools import islice
 
@@ -23,10 +24,11 @@ def run_health(arguments: argparse.Namespace) -> int:
 
     if arguments.node is not None and elsewhere(arguments):
         raise WrongUsage("--node finds the node by its data directory: give --data, or ask /health/ready at its port")
+    check = _of_node if arguments.node is not None else _of_registry if _is_registry(arguments) else _of_cluster
     deadline = time.monotonic() + arguments.wait
     while True:
         try:
-            healthy, sentence = True, _of_cluster(arguments) if arguments.node is None else _of_node(arguments)
+            healthy, sentence = True, check(arguments)
         except (Unhealthy, BarnabasError, ClusterRefused) as error:
             healthy, sentence = False, " ".join(str(error).split()).removesuffix(".")
         if healthy or time.monotonic() >= deadline:
@@ -37,6 +39,33 @@ def run_health(arguments: argparse.Namespace) -> int:
     else:
         print(f"{'healthy' if healthy else 'unhealthy'}: {sentence}")
     return int(not healthy)
+
+
+def _is_registry(arguments: argparse.Namespace) -> bool:
+    """Whether this is the check of a container that is only a schema registry."""
+    if arguments.data is None or not any(name.startswith("SCHEMA_REGISTRY_KAFKASTORE_") for name in os.environ):
+        return False
+    from ..cluster.container.container_data import is_only_a_registry
+
+    return not elsewhere(arguments) and is_only_a_registry(os.environ, data_of(arguments))
+
+
+def _of_registry(arguments: argparse.Namespace) -> str:
+    from contextlib import closing
+    from http.client import HTTPConnection, HTTPException
+
+    from ..cluster.container.registry_service import read_registry_alone
+
+    place = read_registry_alone(os.environ).listeners[0].from_here.plain
+    try:
+        with closing(HTTPConnection(place, timeout=arguments.timeout)) as connection:
+            connection.request("GET", "/config")
+            status = connection.getresponse().status
+    except (OSError, HTTPException) as error:
+        raise Unhealthy(f"the registry does not answer at {place}: {error}") from None
+    if status != 200:
+        raise Unhealthy(f"the registry at {place} answers with the status {status}")
+    return "the registry serves"
 
 
 def _of_node(arguments: argparse.Namespace) -> str:

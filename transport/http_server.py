@@ -217,12 +217,15 @@ class HttpConnection(asyncio.BufferedProtocol):
         headers = list(head.headers)
         if len(head.target) + sum(len(name) + len(value) for name, value in headers) > MAX_HEAD:
             self._refuse_head()  # h11 limits only a head that is incomplete
-        elif _is_from_foreign_page(head.method, dict(headers)):
+        elif self._is_foreign(head):
             self.refuse(403, "The request comes from a web page of another origin.")
         elif int(dict(headers).get(b"content-length", 0)) > self._server.max_body:
             self._refuse_body()
         elif self._http.they_are_waiting_for_100_continue:
             self._transport.write(self._http.send(h11.InformationalResponse(status_code=100, headers=[])))
+
+    def _is_foreign(self, head: h11.Request) -> bool:
+        return _is_from_foreign_page(head.method, dict(head.headers))
 
     def _take(self, data: bytes) -> None:
         if len(self._body) + len(data) > self._server.max_body:

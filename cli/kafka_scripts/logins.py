@@ -7,19 +7,18 @@ import ssl
 from collections.abc import Mapping
 from ipaddress import ip_address
 from pathlib import Path
-from typing import NamedTuple, get_args
 
 from ...actors.metadata.authorizer import SUPER_USERS
 from ...bench.kafka_connection import KafkaConnection
-from ...cluster.config import jaas
 from ...cluster.config.listeners import PASSWORD_MECHANISMS, preferred_mechanism
-from ...cluster.config.settings import FIRST_USER, Listener, SecurityProtocol
+from ...cluster.config.settings import FIRST_USER, Listener
 from ...cluster.config.toml_files import ConfigError
+from ...cluster.container.client_login import client_login
 from ...cluster.container.container_data import container_service
 from ...cluster.container.kafka_environment import Service
-from ...cluster.container.kafka_security import JAAS_OPTION
 from ...cluster.directory.secret_files import SecretFiles
 from ...cluster.node.login_settings import text_of, tls_settings
+from ...registry.kafka_link import Login
 from ...transport.changing_files import UnusableFile
 from ...transport.endpoints import host_and_port
 from ...transport.kafka.login.account import Account
@@ -33,22 +32,11 @@ class LoginRefused(Exception):
     """Another attempt would fail too. The message says why."""
 
 
-class Login(NamedTuple):
-    """The way into a listener."""
-
-    context: ssl.SSLContext | None = None  # None: without TLS
-    mechanism: str | None = None  # None: without SASL
-    user: str = ""
-    password: str = ""
-
-    def __repr__(self) -> str:
-        return f"Login({self.mechanism}, {self.user!r})"
-
-
 def log_in(connection: KafkaConnection, place: str, properties: Mapping[str, str]) -> None:
     """Do all that must precede the first request. Raises LoginRefused, or the errors of a connection."""
+    options = os.environ.get("KAFKA_OPTS", "")
     try:
-        login = _given(properties) if "security.protocol" in properties else _own(connection, place)
+        login = client_login(properties, options) if "security.protocol" in properties else _own(connection, place)
     except (UnusableFile, ValueError) as error:
         raise LoginRefused(f"The client's settings cannot be used: {error}.") from None
     if login.context is not None:
@@ -67,32 +55,6 @@ def log_in(connection: KafkaConnection, place: str, properties: Mapping[str, str
             token = tokens.send(_exchange(connection, token))
     except LoginFailed as failure:
         raise LoginRefused(failure.cause) from None
-
-
-def _given(properties: Mapping[str, str]) -> Login:
-    protocol, get = properties["security.protocol"].upper(), properties.get
-    if protocol not in get_args(SecurityProtocol):
-        raise ValueError(f"security.protocol is {protocol}, expected one of {', '.join(get_args(SecurityProtocol))}")
-    context = None
-    if protocol.endswith("SSL"):
-        settings = TlsSettings(
-            get("ssl.keystore.certificate.chain") or get("ssl.keystore.location", ""),
-            get("ssl.keystore.key"),
-            lambda: get("ssl.keystore.password") or get("ssl.key.password", ""),
-            get("ssl.truststore.certificates") or get("ssl.truststore.location"),
-            lambda: get("ssl.truststore.password", ""),
-        )
-        context = client_context(settings, check_host=bool(get("ssl.endpoint.identification.algorithm", "https")))
-    if not protocol.startswith("SASL"):
-        return Login(context)
-    mechanism = get("sasl.mechanism", "").upper()
-    if mechanism not in PASSWORD_MECHANISMS:
-        raise ValueError(f"expected one of {', '.join(PASSWORD_MECHANISMS)} as sasl.mechanism")
-    file = JAAS_OPTION.search(os.environ.get("KAFKA_OPTS", ""))
-    for entry in jaas.entries(get("sasl.jaas.config") or (text_of(file[1]) if file else "")):
-        if entry.section in ("", "KafkaClient") and entry.login:
-            return Login(context, mechanism, *entry.login)
-    raise ValueError("expected a username and a password in sasl.jaas.config")
 
 
 def _own(connection: KafkaConnection, place: str) -> Login:

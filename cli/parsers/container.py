@@ -19,7 +19,9 @@ def register(commands: Commands) -> None:
         "KAFKA_LISTENERS or KAFKA_CFG_LOG_DIRS, and names those without an effect. By default it listens\n"
         "at port 9092 of all interfaces, without authentication; the usual variables turn on TLS and SASL.\n"
         "With several KAFKA_CONTROLLER_QUORUM_VOTERS, the containers form one cluster.\n"
-        "With SCHEMA_REGISTRY_LISTENERS or SCHEMA_REGISTRY_HOST_NAME, a schema registry runs beside the broker.",
+        "KAFKA_PROCESS_ROLES may make each of them only a controller, or only a broker.\n"
+        "With SCHEMA_REGISTRY_LISTENERS or SCHEMA_REGISTRY_HOST_NAME, a schema registry runs beside the broker.\n"
+        "With SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS and no broker config, it is only a registry.",
     )
     add_data(container)
     container.add_argument(

@@ -207,7 +207,7 @@ def static_configs(config: ClusterConfig) -> dict[str, str]:
         super_users = ";".join(filter(None, (values.get(SUPER_USERS), f"User:{FIRST_USER}")))
         values |= {AUTHORIZER: values.get(AUTHORIZER) or STANDARD_AUTHORIZER, SUPER_USERS: super_users}
     for name in ("offsets.topic.replication.factor", "transaction.state.log.replication.factor"):
-        if values.get(name):
+        if values.get(name) and config.brokers:  # a container that is only a controller knows none
             values[name] = str(min(int(values[name]), len(config.brokers)))
     return {name: value for name, value in values.items() if not _is_topic_default(name)}
 

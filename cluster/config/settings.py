@@ -356,7 +356,7 @@ class ClusterConfig(Struct, frozen=True, forbid_unknown_fields=True, rename={"no
     @property
     def replication(self) -> int:
         """The default replication factor of topics."""
-        return self.topic_defaults.replication or min(USUAL_REPLICATION, len(self.brokers))
+        return self.topic_defaults.replication or min(USUAL_REPLICATION, len(self.brokers) or 1)
 
     @property
     def min_insync(self) -> int:

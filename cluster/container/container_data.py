@@ -28,7 +28,8 @@ from ..directory.securing import check_switch, is_secure
 from ..directory.stored_voters import logged_voters
 from ..launch.supervisor import prepare
 from .kafka_environment import SECRETS, Service, read_service
-from .kafka_variables import Setting
+from .kafka_variables import CREATE_TOPICS, Setting, read_settings
+from .registry_environment import SERVERS, ZOOKEEPER, variables_in
 
 IMAGE_ROOT = "BARNABAS_IMAGE_ROOT"
 """The image sets this variable to `/`. Without it, the paths below belong to other programs, and are not looked at."""
@@ -66,12 +67,24 @@ class _ContainerCluster(FormattedCluster, frozen=True):
 
 def container_service(environment: Mapping[str, str]) -> Service:
     """Return the broker that the variables and files of this container describe. Raises OSError or ConfigError."""
+    return read_service(environment, mounted_properties(environment), locator(environment))
+
+
+def locator(environment: Mapping[str, str]) -> Callable[[str], str]:
+    """Return the function that finds a file of the container on this machine."""
     root = environment.get(IMAGE_ROOT) or "/"
+    return lambda path: str(Path(root, path.lstrip("/")) if os.path.isabs(path) else Path(path).absolute())
 
-    def locate(path: str) -> str:
-        return str(Path(root, path.lstrip("/")) if os.path.isabs(path) else Path(path).absolute())
 
-    return read_service(environment, mounted_properties(environment), locate)
+def is_only_a_registry(environment: Mapping[str, str], data: Path) -> bool:
+    """Whether the variables name the brokers of a registry, and neither they nor stored data describe a broker. Raises
+    OSError or ConfigError.
+    """
+    if {SERVERS, ZOOKEEPER}.isdisjoint(variables_in(environment)):
+        return False
+    if (data / RUNTIME_FILE).exists() or mounted_volume(environment) or environment.get(CREATE_TOPICS):
+        return False
+    return not read_settings(environment, mounted_properties(environment)).configs
 
 
 def mounted_properties(environment: Mapping[str, str]) -> dict[str, Setting]:

@@ -30,6 +30,8 @@ REMIND_SECONDS = 30.0
 def await_cluster(config: ClusterConfig, own: NodeConfig, say: Callable[[str], None]) -> str | None:
     """Wait until the cluster answers, and return its id. None: this node must found it. Raises ClusterRefused."""
     others = [node for node in config.controllers if node.id != own.id]
+    if not others:
+        return None
     first = config.controllers[0]
     keys = cluster_keys(Path(config.cluster.data)) if config.cluster.secure else None
     access = Access(",".join(node.endpoint.plain for node in others), keys)

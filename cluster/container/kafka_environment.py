@@ -1,7 +1,8 @@
 """Reads a broker from the environment of a container that was written for one of Kafka's images.
 
-`barnabas container` and `KafkaContainer` both use `read_service`. Only a list of several voters makes a service one
-of several nodes. Other signs of a cluster are refused, because each broker would become a cluster of its own.
+`barnabas container` and `KafkaContainer` both use `read_service`. Only a list of several voters, or voters and a single
+role, make a service one of several nodes. Other signs of a cluster are refused, because each broker would
+become a cluster of its own.
 """
 
 import re
@@ -9,15 +10,17 @@ from collections.abc import Callable, Mapping, Sequence
 from os.path import abspath
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ...actors.metadata.authorizer import AUTHORIZER
-from ...actors.metadata.broker_config_table import Verdict, row_of
+from ...actors.metadata.broker_config_table import TOPIC_NAMES, Verdict, row_of
 from ...client.arguments import MAX_INT32
 from ..config.loading import ConfigError
 from ..config.overrides import with_broker_configs, with_topics
-from ..config.settings import ClusterConfig, ClusterOptions, NodeConfig
+from ..config.settings import NO_KAFKA_PORT, ClusterConfig, ClusterOptions, NodeConfig
 from ..directory.layout import Listener
 from .kafka_listeners import inter_broker_name, read_listeners
-from .kafka_quorum import VOTERS, check_ports, read_nodes
+from .kafka_quorum import VOTERS, check_ports, read_nodes, roles_of
 from .kafka_variables import (
     CLUSTER_IDS,
     CREATE_TOPICS,
@@ -35,6 +38,10 @@ FIRST_IDS = (0, 1, 1001)
 SECRETS = "BARNABAS_SECRETS"
 """Names the directory with the secrets of a secure cluster."""
 
+MOST_REPLICAS = 9
+"""The highest replication factor that the variables of an isolated node may surely have."""
+
+_OF_TOPICS = re.compile(r"log\.(retention|roll)\.(hours|minutes)|(.*\.)?(num\.partitions|replication\.factor)")
 _SEVERAL = "describes a cluster of several nodes"
 _LIST_VOTERS = "list several voters in KAFKA_CONTROLLER_QUORUM_VOTERS of `barnabas container`"
 
@@ -51,12 +58,17 @@ class Service(NamedTuple):
     harmless: list[str]  # variables of broker configs without an effect
     ignored: list[str]  # variables that are not broker configs
     users: dict[str, str]  # the passwords of SCRAM users, which the start must create
-    closed: list[str]  # a sentence for each listener that is not opened
+    closed: list[str]  # a sentence for each listener that is not opened, and for settings that need another node
     secrets: str | None  # the directory in SECRETS; None: the cluster is not secure
 
     @property
     def node(self) -> NodeConfig:
         return self.config.node(self.node_id)
+
+    @property
+    def alone(self) -> bool:
+        """Whether the node is a cluster of its own."""
+        return len(self.config.nodes) == 1 and self.node.is_broker
 
     def __repr__(self) -> str:
         return f"Service({self.listeners})"  # without passwords
@@ -76,25 +88,28 @@ def read_service(
     listeners, protocols = read_listeners(settings)
     for_clients = {listener.name for listener in listeners}
     between_brokers = inter_broker_name(settings, environment)
-    if port is not None:
+    if port is not None and listeners:
         listeners = [min(listeners, key=lambda each: (each.endpoint.port != port, each.name == between_brokers))]
     rack = settings.get("broker.rack")
     node = NodeConfig(id=_node_id(settings), rack=None if rack is None else rack.value)
     secrets = environment.get(SECRETS, "").strip() if port is None else ""
-    several = port is None and len(items(settings.get(VOTERS))) > 1
+    voters, isolated = items(settings.get(VOTERS)), len(roles_of(settings)) == 1
+    several = port is None and len(voters) > (0 if isolated else 1)
     if several:
-        nodes = read_nodes(settings, node, min(listeners, key=lambda each: each.name != between_brokers))
+        nodes = read_nodes(settings, node, min(listeners, key=lambda each: each.name != between_brokers, default=None))
     else:
         nodes = (node,)
         _refuse_several_nodes(settings, node.id)
-    config = ClusterConfig(nodes, ClusterOptions(secure=bool(secrets), insecure=several and not secrets))
+    unknown = _unknown_brokers(nodes) if several and isolated else ()
+    config = ClusterConfig((*nodes, *unknown), ClusterOptions(secure=bool(secrets), insecure=several and not secrets))
     rows = {name: row for name in settings if (row := row_of(name)) is not None and not row.node}
     config = with_broker_configs(config, {name: settings[name].value for name in rows})
     harmless = [settings[name].source for name, row in rows.items() if row.verdict is Verdict.HARMLESS]
     users: dict[str, str] = {}
     closed: list[str] = []
     if set(protocols.values()) == {"PLAINTEXT"}:
-        refuse_security(environment, security)
+        if listeners:  # a mere controller may share these variables with the brokers
+            refuse_security(environment, security)
         for name, setting in security.items():
             (harmless if row_of(name) else ignored).append(setting.source)
     else:
@@ -112,11 +127,14 @@ def read_service(
                 listeners.append(complete)
                 users |= scram
         harmless += given.unused()
+    of_topics = [settings[name].source for name in rows if name in TOPIC_NAMES or _OF_TOPICS.fullmatch(name)]
+    if of_topics and not config.node(node.id).is_controller:
+        closed.append(f"the controllers create topics, so set these there too: {', '.join(of_topics)}")
     if several:
         check_ports(config.node(node.id), listeners)
         _refuse_back_door(config, listeners, {protocols[name] for name in protocols.keys() - for_clients})
     return Service(
-        _with_listed_topics(config, environment),
+        replace(_with_listed_topics(config, environment), nodes=nodes),
         node.id,
         tuple(listeners),
         _log_dir(settings),
@@ -130,10 +148,17 @@ def read_service(
     )
 
 
+def _unknown_brokers(nodes: Sequence[NodeConfig]) -> tuple[NodeConfig, ...]:
+    """Return brokers for the checks of replication factors. The variables of an isolated node name no other broker."""
+    ids = sorted(set(range(MOST_REPLICAS + len(nodes))) - {node.id for node in nodes})
+    return tuple(NodeConfig(number, ("broker",), kafka=NO_KAFKA_PORT) for number in ids)
+
+
 def _refuse_back_door(config: ClusterConfig, listeners: Sequence[Listener], of_controllers: set[str]) -> None:
     """The native ports of a cluster that is not secure must allow no more than its other ports do."""
     outward = [listener for listener in listeners if not listener.endpoint.is_loopback] or listeners
-    is_open = any(listener.protocol == "PLAINTEXT" for listener in outward) and of_controllers <= {"PLAINTEXT"}
+    for_clients = {listener.protocol for listener in outward} or {"PLAINTEXT"}
+    is_open = "PLAINTEXT" in for_clients and of_controllers <= {"PLAINTEXT"}
     if not config.cluster.secure and (not is_open or config.broker.given.get(AUTHORIZER)):
         raise ConfigError(
             "the variables ask for TLS, logins or ACLs, but the ports between the nodes would be open to everybody: "
@@ -150,11 +175,11 @@ def _node_id(settings: Mapping[str, Setting]) -> int:
 
 
 def _refuse_several_nodes(settings: Mapping[str, Setting], node: int) -> None:
-    voters, roles = items(settings.get(VOTERS)), items(settings.get("process.roles"))
+    voters = items(settings.get(VOTERS))
     signs = {
         VOTERS: any(not voter.startswith(f"{node}@") for voter in voters),
         "controller.quorum.bootstrap.servers": len(items(settings.get("controller.quorum.bootstrap.servers"))) > 1,
-        "process.roles": bool(roles) and {role.lower() for role in roles} != {"broker", "controller"},
+        "process.roles": roles_of(settings) not in (set(), {"broker", "controller"}),
     }
     if sources := [settings[name].source for name, found in signs.items() if found]:
         raise ConfigError(

@@ -9,6 +9,7 @@ from ..config.addresses import Endpoint, parse_address
 from ..config.settings import KAFKA_PORT, SecurityProtocol
 from ..config.toml_files import ConfigError
 from ..directory.layout import Listener
+from .kafka_quorum import roles_of
 from .kafka_variables import BITNAMI, Setting, items, whole
 
 PLAINTEXT = "PLAINTEXT"
@@ -16,13 +17,17 @@ PROTOCOLS = get_args(SecurityProtocol)
 
 
 def read_listeners(settings: Mapping[str, Setting]) -> tuple[list[Listener], dict[str, SecurityProtocol]]:
-    """Return the listeners for clients, at least one, and the protocols of all listeners. Raises ConfigError."""
+    """Return the listeners for clients, and the protocols of all listeners. Only a mere controller has no listener for
+    clients. Raises ConfigError.
+    """
     advertised = _endpoints(settings.get("advertised.listeners"))
     bound = _endpoints(settings.get("listeners")) or _default_listeners(settings, advertised)
     if unknown := advertised.keys() - bound.keys():
         source = settings["advertised.listeners"].source
         raise ConfigError(f"{source} has the listener {min(unknown)}, expected one of: {', '.join(bound)}.")
     protocols = _protocols(bound, settings)
+    if roles_of(settings) == {"controller"}:
+        return [], protocols
     controllers = items(settings.get("controller.listener.names")) or ["CONTROLLER"]
     for name in (*controllers, *items(settings.get("control.plane.listener.name"))):
         bound.pop(name.upper(), None)

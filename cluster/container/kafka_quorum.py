@@ -15,25 +15,33 @@ from ..config.toml_files import ConfigError
 from .kafka_variables import Setting, items
 
 VOTERS = "controller.quorum.voters"
+ROLES = "process.roles"
 PORT_SHIFT = 1000
 
 
-def read_nodes(settings: Mapping[str, Setting], own: NodeConfig, listener: Listener) -> tuple[NodeConfig, ...]:
+def roles_of(settings: Mapping[str, Setting]) -> set[str]:
+    return {role.lower() for role in items(settings.get(ROLES))}
+
+
+def read_nodes(settings: Mapping[str, Setting], own: NodeConfig, listener: Listener | None) -> tuple[NodeConfig, ...]:
     """Return the voters in their order, and then the `own` node if it is only a broker. Other brokers would reach that
-    one at `listener`. Raises ConfigError.
+    one at `listener`, which is None for a mere controller. No variable tells the roles of the other voters: a mere
+    controller counts none of them as a broker, and any other node all. Raises ConfigError.
     """
     source = settings[VOTERS].source
     nodes = [_voter(source, item) for item in items(settings[VOTERS])]
     if len({node.id for node in nodes}) < len(nodes) or len({node.endpoint.place for node in nodes}) < len(nodes):
         raise ConfigError(f"{source} has an id or an address twice, expected each voter once.")
     if all(settings.get(name, Setting("", "-1")).value == "-1" for name in ("node.id", "broker.id")):
-        raise ConfigError(f"{source} has several voters, expected KAFKA_NODE_ID to say which node this is.")
+        raise ConfigError(f"{source} describes a cluster, expected KAFKA_NODE_ID to say which node this is.")
     votes = any(node.id == own.id for node in nodes)
-    given = settings.get("process.roles")
-    roles = {role.lower() for role in items(given)}
-    if given is not None and roles != ({"broker", "controller"} if votes else {"broker"}):
-        expected = "broker,controller: each voter is a broker too" if votes else f"broker: {source} lacks node {own.id}"
-        raise ConfigError(f"{given.source} is {given.value!r}, expected {expected}.")
+    if ROLES in settings and roles_of(settings) not in (
+        [{"broker", "controller"}, {"controller"}] if votes else [{"broker"}]
+    ):
+        expected = f"controller or broker,controller: {source} has" if votes else f"broker: {source} lacks"
+        raise ConfigError(f"{settings[ROLES].source} is {settings[ROLES].value!r}, expected {expected} node {own.id}.")
+    if listener is None:
+        return tuple(replace(node, actors=("controller",)) for node in nodes)
     if votes:
         return tuple(replace(node, rack=own.rack) if node.id == own.id else node for node in nodes)
     told = parse_address(listener.advertised)

@@ -56,6 +56,25 @@ class Settings(NamedTuple):
     ignored: list[str]  # the sources of all others
 
 
+class Refusals:
+    """Collects the ConfigError of each `with` statement, so that a start can name all refused variables at once."""
+
+    def __init__(self) -> None:
+        self._sentences: list[str] = []
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if isinstance(error, ConfigError):
+            self._sentences.append(str(error))
+        return isinstance(error, ConfigError)
+
+    def raise_all(self) -> None:
+        if self._sentences:
+            raise ConfigError(" ".join(self._sentences))
+
+
 def dotted(name: str) -> str:
     """Return a name in lower case, with one dot for any underscores and dashes."""
     return re.sub(r"[._-]+", ".", name.lower())
@@ -73,10 +92,11 @@ def read_settings(environment: Mapping[str, str], properties: Mapping[str, Setti
 
     Variables replace `properties`, and Bitnami's spelling replaces the other one.
     """
-    given = list(properties.items())
+    given, refusals = list(properties.items()), Refusals()
     for variable in sorted(environment, key=lambda name: (name.startswith(BITNAMI), name)):
         setting = Setting(variable, environment[variable].strip())
-        _refuse_scripts(setting)
+        with refusals:
+            _refuse_scripts(setting)
         if variable.startswith("KAFKA_") and variable not in _OF_IMAGES:
             given.append((config_name(variable), setting))
     found = Settings({}, {}, [], [name for name in _OF_OTHER_IMAGES if environment.get(name, "").strip()])
@@ -91,9 +111,11 @@ def read_settings(environment: Mapping[str, str], properties: Mapping[str, Setti
         elif row is None or (name == "port" and setting.value.startswith("tcp://")):  # Kubernetes sets this KAFKA_PORT
             found.ignored.append(setting.source)
         elif row.verdict is Verdict.REFUSED and (refusal := row.refusal(setting.value)):
-            raise ConfigError(f"{setting.source} cannot be used, since {refusal}")
+            with refusals:
+                raise ConfigError(f"{setting.source} cannot be used, since {refusal}")
         else:
             found.configs[name] = setting
+    refusals.raise_all()
     return found
 
 

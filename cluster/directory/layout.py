@@ -83,8 +83,11 @@ class FormattedCluster(msgspec.Struct, frozen=True):
 
     @property
     def bootstrap(self) -> str:
-        """The addresses of all brokers, to which the clients of `barnabas.client` connect first."""
-        return ",".join(node.address.removeprefix("tcp://") for node in self.config.brokers)
+        """The addresses of all brokers, to which the clients of `barnabas.client` connect first. A container that is
+        only a controller knows none, and shows the way itself.
+        """
+        nodes = self.config.brokers or self.config.controllers
+        return ",".join(node.address.removeprefix("tcp://") for node in nodes)
 
     @property
     def kafka(self) -> str:

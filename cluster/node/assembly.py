@@ -9,11 +9,11 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from ...actors.access_refusals import AccessRefusals
 from ...actors.broker.broker import Broker, BrokerConfig
-from ...actors.controller.controller import ControllerConfig
+from ...actors.controller.controller import Controller, ControllerConfig
 from ...actors.coordinator.coordinator import Coordinator
 from ...actors.event_feed import EventFeed
 from ...actors.groups.settings import GroupCoordinatorSettings
@@ -38,7 +38,8 @@ from ..directory.moved_addresses import is_copy
 from ..directory.process_status import boot_id
 from ..faults.disk_and_clock import REQUESTS, RULES, allowed, control_directory
 from ..faults.time_control import TimeFile
-from .node_actors import BROKER, broker_actors, controller_actors
+from .node_actors import BROKER, CONTROLLER, broker_actors, controller_actors
+from .signpost import Signpost
 
 EVENTS = "events"
 TIME = "time"
@@ -94,6 +95,8 @@ def actors(formatted: FormattedCluster, node: NodeConfig, boot: str) -> dict[str
     found: dict[str, Actor] = {}
     if node.is_controller:
         found |= controller_actors(controller_config(formatted, node), raft_config(formatted, node))
+        if not formatted.config.brokers:
+            found[BROKER] = Signpost(cast(Controller, found[CONTROLLER]))
     if node.is_broker:
         config, kafka = broker_config(formatted, node, boot), bool(formatted.listeners_of(node))
         found |= broker_actors(node.address, config, group_settings(formatted), serves_kafka=kafka)

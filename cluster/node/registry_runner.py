@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from ...actors.access_refusals import AccessRefusals
 from ...actors.events.registry import RegistryServing, SchemaDeleted, SchemaRegistered
 from ...actors.kernel import Event
+from ...registry.changes import OnChange
 from ...registry.service import MAX_BODY, RegistryService, refusal
 from ...transport.http_server import HttpServer, Request, Response
 from ..config.settings import NodeConfig
@@ -23,6 +24,14 @@ if TYPE_CHECKING:
 
 REPORT_S = 1.0
 START_PATIENCE_S = 5.0  # a request waits so long for the start, so that a restart usually costs clients no error
+
+
+def change_events(emit: Callable[[Event], None]) -> OnChange:
+    def changed(what: str, subject: str, version: int, schema_id: int) -> None:
+        kind = SchemaRegistered if what == "registered" else SchemaDeleted
+        emit(kind(subject, version, schema_id, cause="a client asked for it"))
+
+    return changed
 
 
 class RegistryRunner:
@@ -70,14 +79,10 @@ class RegistryRunner:
         return HttpsServer(self._handle, refusal, MAX_BODY, self._log, contexts.current, refused)
 
     def start(self, emit: Callable[[Event], None], refusals: AccessRefusals) -> None:
-        def changed(what: str, subject: str, version: int, schema_id: int) -> None:
-            kind = SchemaRegistered if what == "registered" else SchemaDeleted
-            emit(kind(subject, version, schema_id, cause="a client asked for it"))
-
         directory = self._formatted.config.data_of(self._node)
         replicas = min(3, len(self._formatted.config.brokers))  # even if other topics have fewer
         access, self._refusals = own_access(self._formatted), refusals
-        self._service = RegistryService(access, directory, changed, replicas)
+        self._service = RegistryService(access, directory, change_events(emit), replicas)
         self._tasks = [asyncio.create_task(self._begin(emit)), asyncio.create_task(self._keep_reporting())]
         if self._formatted.config.cluster.secure:
             from ...registry import guard

@@ -13,6 +13,7 @@ from barnabas import Admin, Producer
 from barnabas.actors.metadata.image import MetadataImage
 from barnabas.actors.quorum.voters import Voter
 from barnabas.cli.main import main
+from barnabas.cluster.config.broker_configs import static_configs
 from barnabas.cluster.config.shipped import CONFIGS
 from barnabas.cluster.config.toml_files import ConfigError
 from barnabas.cluster.container import first_contact
@@ -26,7 +27,10 @@ from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.cluster.launch.quorum_recovery import replace_metadata
 from barnabas.storage.disk.real import RealDisk
 from barnabas.storage.identity import DirectoryIdentity
+from support.containers import containers
+from support.logins import round_trip, settings
 from support.real_clusters import eventually, home, own_ports
+from support.registry import Rest
 
 STATEFUL_SET = (CONFIGS / "examples" / "statefulset.yaml").read_text()
 USUAL = "KAFKA_NODE_ID=2 KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093 KAFKA_LISTENERS=PLAINTEXT://:9092"
@@ -56,7 +60,9 @@ def test_the_voters_become_the_nodes_and_another_id_is_only_a_broker():
     ("changes", "sentence"),
     [
         ("KAFKA_NODE_ID=", "expected KAFKA_NODE_ID"),
-        ("KAFKA_PROCESS_ROLES=controller", "each voter is a broker too"),
+        ("KAFKA_PROCESS_ROLES=broker", "expected controller or broker,controller"),
+        ("KAFKA_NODE_ID=4 KAFKA_PROCESS_ROLES=controller", "lacks node 4"),
+        ("KAFKA_PROCESS_ROLES=controller KAFKA_LISTENERS=SSL://:9093", "open to everybody"),
         ("KAFKA_NODE_ID=4 KAFKA_PROCESS_ROLES=broker,controller", "lacks node 4"),
         ("KAFKA_CONTROLLER_QUORUM_VOTERS=2@a:1,2@b:1", "twice"),
         ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@0.0.0.0:1", "expected ID@HOST:PORT"),
@@ -71,6 +77,24 @@ def test_the_voters_become_the_nodes_and_another_id_is_only_a_broker():
 def test_variables_that_cannot_make_a_cluster_are_refused(changes, sentence):
     with pytest.raises(ConfigError, match=sentence):
         read_service(variables(changes))
+
+
+@pytest.mark.parametrize("voters", ["2@b:9093", "1@a:9093,2@b:9093,3@c:9093"])
+def test_an_isolated_node_does_not_take_its_voters_for_the_number_of_brokers(voters):
+    shared = f"KAFKA_CONTROLLER_QUORUM_VOTERS={voters} KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=5"
+    controller = read_service(variables(f"{shared} KAFKA_PROCESS_ROLES=controller KAFKA_SSL_KEYSTORE_LOCATION=/a"))
+    assert (controller.listeners, controller.config.brokers, controller.alone) == ((), (), False)
+    assert controller.config.replication == 1, "it grows with the brokers"
+    assert static_configs(controller.config)["offsets.topic.replication.factor"] == "5"
+    own = "KAFKA_PROCESS_ROLES=broker KAFKA_NODE_ID=4 KAFKA_DEFAULT_REPLICATION_FACTOR=5"
+    broker = read_service(variables(f"{shared} {own}"))
+    assert [node.id for node in broker.config.nodes if not node.is_controller] == [4]
+    assert broker.closed[0].endswith("too: KAFKA_DEFAULT_REPLICATION_FACTOR, KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR")
+
+
+def test_a_start_names_all_refused_variables_of_a_broker():
+    with pytest.raises(ConfigError, match=r"HOSTNAME_COMMAND is a command.* RACK_COMMAND is a command"):
+        read_service(variables("HOSTNAME_COMMAND=a RACK_COMMAND=b"))
 
 
 def test_a_cluster_has_no_registry_and_kafka_container_no_cluster():
@@ -188,6 +212,50 @@ def test_the_pods_of_the_stateful_set_form_a_cluster_and_an_empty_one_gets_a_new
             voters = admin.describe_quorum().voters
             assert {voter.id: voter.directory_id in before for voter in voters} == {0: False, 1: True, 2: True}
             assert eventually(lambda: [log.end for log in admin.describe_logs(0)] == [1])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("controllers", "brokers"), [(1, 1), (3, 2)])
+def test_an_isolated_cluster_serves_a_kafka_client_and_a_registry(tmp_path, controllers, brokers):
+    """The controllers vote before any broker starts. Then the first controller and the first broker die."""
+    *ports, http = loopback_ports(controllers + brokers + 1)
+    places = dict(enumerate((f"127.0.0.1:{port}" for port in ports), 1))
+    voters, others = list(places)[:controllers], list(places)[controllers:]
+    kafka = ",".join(places[node] for node in others)
+    with containers(tmp_path) as start:
+
+        def node(number, role, listener):
+            return start(
+                number,
+                f"KAFKA_NODE_ID={number} KAFKA_PROCESS_ROLES={role} KAFKA_LISTENERS={listener}://{places[number]}",
+                "KAFKA_CONTROLLER_QUORUM_VOTERS=" + ",".join(f"{voter}@{places[voter]}" for voter in voters),
+                "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER KAFKA_INTER_BROKER_LISTENER_NAME=PLAINTEXT",
+                "CLUSTER_ID=isolated KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS=0",
+            )
+
+        nodes = {number: node(number, "controller", "CONTROLLER") for number in voters}
+        for number in voters:
+            nodes[number].await_line(f"node {number} votes")
+        nodes |= {number: node(number, "broker", "PLAINTEXT") for number in others}
+        for number in others:
+            nodes[number].await_line(f"node {number} serves")
+        round_trip("confluent-kafka", settings("confluent-kafka", kafka))
+        for number in (voters[0], others[0]):
+            assert f"{brokers} of {brokers} broker" in nodes[number].health()
+        if brokers == 1:
+            return
+        given = (
+            f"SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS={kafka} SCHEMA_REGISTRY_LISTENERS=http://127.0.0.1:{http}"
+        )
+        start("registry", given).await_line("the registry serves")
+        rest = Rest(f"127.0.0.1:{http}")
+        assert rest.register("a", '"int"') == 1
+        with Admin(places[voters[1]]) as admin:
+            [partition] = admin.describe_topics(["_schemas"])[0].partitions
+            admin.alter_configs("_schemas", {"min.insync.replicas": "1"})
+        nodes[voters[0]].kill()
+        nodes[partition.leader].kill()
+        assert rest.register("b", '"long"') == 2
 
 
 def is_ok(url):

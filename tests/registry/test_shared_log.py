@@ -1,0 +1,161 @@
+"""Two registries on one topic, in this process, at the Kafka port of a broker."""
+
+import asyncio
+import json
+import uuid
+from contextlib import closing
+
+import pytest
+
+from barnabas import Cluster
+from barnabas.registry import records, shared_log
+from barnabas.registry.service import RegistryService
+from barnabas.registry.shared_log import SharedLog, Store
+from barnabas.transport.http_server import Request
+from support.real_clusters import eventually
+from support.registry import Refusal, record
+
+
+class Registry:
+    """While `may_send` is clear, its writes are under way."""
+
+    def __init__(self, store):
+        log = SharedLog(store, print)
+        self.service = RegistryService(log, None)
+        self.may_send, self.sending = asyncio.Event(), asyncio.Event()
+        self.may_send.set()
+        offer = log._offer
+
+        async def held(*arguments):
+            self.sending.set()
+            await self.may_send.wait()
+            await offer(*arguments)
+
+        log._offer = held
+
+    async def call(self, method, path, body=None):
+        response = await self.service.handle(Request(method, path, json.dumps(body).encode()))
+        answer = json.loads(response.body)
+        return answer if response.status == 200 else Refusal(answer["error_code"])
+
+    async def register(self, subject, schema, **more):
+        answer = await self.call("POST", f"/subjects/{subject}/versions", {"schema": schema, **more})
+        return answer if isinstance(answer, Refusal) else answer["id"]
+
+    async def late(self, own, *meanwhile):
+        """Decide a change, and send it only after others were made."""
+        self.may_send.clear()
+        self.sending.clear()
+        answer = asyncio.create_task(own)
+        await self.sending.wait()
+        others = [await other for other in meanwhile]
+        self.may_send.set()
+        return await answer, *others
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster(brokers=1, faults="allowed") as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def store(cluster):
+    return Store((cluster.kafka,), topic=uuid.uuid4().hex)
+
+
+def run(store, test):
+    async def main():
+        one, other = Registry(store), Registry(store)
+        with closing(one.service), closing(other.service):
+            async with asyncio.timeout(60):
+                await asyncio.gather(one.service.start(), other.service.start())
+                return await test(one, other)
+
+    return asyncio.run(main())
+
+
+def stored(cluster, topic):
+    with cluster.consumer(topic) as consumer:
+        [end] = consumer.end_offsets([(topic, 0)]).values()
+        found = []
+        while consumer.position(topic, 0) < end:
+            found += consumer.poll(10)
+    return [records.decode(one.key, one.value) for one in found]
+
+
+@pytest.mark.parametrize("epochs", [1, shared_log.EPOCHS])
+@pytest.mark.parametrize("others", [1, 3])
+def test_a_late_write_never_reaches_the_topic_and_its_call_runs_again(cluster, store, monkeypatch, others, epochs):
+    async def test(one, other):
+        meanwhile = (other.register(name, record(name)) for name in "BCD"[:others])
+        assert await one.late(one.register("A", record("A")), *meanwhile) == (others + 1, *range(1, others + 1))
+
+    monkeypatch.setattr(shared_log, "EPOCHS", epochs)
+    run(store, test)
+    written = [value.id for _, value in stored(cluster, store.topic) if isinstance(value, records.Version)]
+    assert written == list(range(1, others + 2))
+
+
+def test_a_change_that_was_overtaken_is_checked_again(store):
+    async def test(one, other):
+        rivals = (each.register("s", record("R", name)) for each, name in ((one, "a"), (other, "b")))
+        assert await one.late(*rivals) == (Refusal(409), 1)
+        user = other.register("user", '"R"', references=[{"name": "R", "subject": "s", "version": 1}])
+        assert await one.late(one.call("DELETE", "/subjects/s"), user) == (Refusal(42206), 2)
+
+    run(store, test)
+
+
+def test_one_registry_serves_at_once_what_the_other_has_confirmed(store, monkeypatch):
+    async def slow(log):
+        await asyncio.sleep(0.05 * (log is lagging))
+        await fetch(log)
+
+    async def test(one, other):
+        nonlocal lagging
+        lagging = other.service._log
+        for name in "ABC":
+            assert name in (await other.call("GET", f"/schemas/ids/{await one.register(name, record(name))}"))["schema"]
+
+    fetch, lagging = SharedLog._fetch, None
+    monkeypatch.setattr(SharedLog, "_fetch", slow)
+    run(store, test)
+
+
+def test_the_level_of_the_variables_holds_until_a_client_sets_one(store):
+    async def test(one, other):
+        assert [await one.register("s", schema) for schema in ('"int"', '"string"')] == [1, 2]
+        await other.call("PUT", "/config", {"compatibility": "FULL"})
+        assert await one.register("s", '"null"') == Refusal(409)
+
+    run(store._replace(level="NONE"), test)
+
+
+def test_a_deleted_topic_is_created_again_and_no_id_is_given_again(cluster, store):
+    async def test(one, other):
+        assert await one.register("A", record("A")) == 1
+        with cluster.admin() as admin:
+            admin.delete_topic(store.topic)
+        while await one.call("GET", "/subjects") != []:  # noqa: ASYNC110  # no event tells it
+            await asyncio.sleep(0.01)
+        assert await one.register("B", record("B")) == 2
+
+    run(store, test)
+
+
+@pytest.mark.long
+def test_ids_go_on_after_a_compaction_has_removed_their_schemas(cluster, store):
+    async def first(one, other):
+        assert await one.register("A", record("A")) == 1
+        for query in ("", "?permanent=true"):
+            await one.call("DELETE", f"/subjects/A{query}")
+
+    def compacted():
+        run(store, lambda one, other: one.call("PUT", "/config", {"compatibility": "FULL"}))
+        cluster.advance(days=8)
+        return all(key.subject != "A" for key, _ in stored(cluster, store.topic))
+
+    run(store, first)
+    assert eventually(compacted, 60)
+    assert run(store, lambda one, other: one.register("B", record("B"))) == 2
