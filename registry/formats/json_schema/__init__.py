@@ -9,9 +9,10 @@ import msgspec
 
 from ..json_text import digest, dump, load, load_schemas
 from ..schema import InvalidValue, Schema, Source
-from . import inclusion
+from . import inclusion, objections
 from .model import Node
 from .parser import parse_documents
+from .parts import Parts
 from .validation import check_value
 
 
@@ -20,8 +21,9 @@ class JsonSchema:
     text: str
     normalized: str
     root: Node
-    objection: str = ""
-    flaw = ""
+    nodes: dict[int, Node]
+    flaw: str
+    objection: str
 
     @property
     def identity(self) -> str:
@@ -35,7 +37,8 @@ class JsonSchema:
         return inclusion.problems(self.root, writer.root)
 
     def objections_reading(self, writer: Schema) -> list[str]:
-        return self.problems_reading(writer)
+        assert isinstance(writer, JsonSchema), "the caller compares schemas of one format"
+        return objections.objections(Parts(self.root, self.nodes), Parts(writer.root, writer.nodes))
 
     def encode(self, document: bytes) -> bytes:
         check_value(self.root, load(document, InvalidValue, "the value"), len(document))
@@ -50,5 +53,5 @@ class JsonSchema:
 def parse(text: str, references: Sequence[Source] = ()) -> JsonSchema:
     document, others = load_schemas(text, references)
     stored = dump(document)
-    root = parse_documents(document, others)
-    return JsonSchema(stored, dump(document, sort=True), root)
+    parsed = parse_documents(document, others)
+    return JsonSchema(stored, dump(document, sort=True), *parsed)

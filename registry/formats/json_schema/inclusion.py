@@ -2,8 +2,9 @@
 
 The writer is split into cases: one choice from each `anyOf` and `oneOf`, and one type. A case is a tuple of nodes that
 all hold. Each keyword of the reader must follow from the case. If the rules here cannot show that, it is a problem, so
-a doubt leads to a refusal. Two rules are more lenient than that, as in Confluent's registry: `oneOf` counts as `anyOf`,
-and a reader may newly require a property that has a default.
+a doubt leads to a refusal. Two rules are more lenient than that, as in Confluent's registry: a reader may newly require
+a property that has a default, and `oneOf` counts as `anyOf`, unless it replaces an `anyOf` and an example shows that
+two of its alternatives overlap.
 
 The library `jsoncompat` gives no reasons, and recurses in native code without a bound.
 """
@@ -14,8 +15,9 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import NamedTuple
 
-from ..json_text import PROBLEMS_TOLD, TOO_COMPLEX, Budget, Json, TooComplex, field_at, problem, short, shown
+from ..json_text import PROBLEMS_TOLD, TOO_COMPLEX, Budget, Json, TooComplex, dump, field_at, problem, short, shown
 from .bounds import broken_bounds
+from .examples import Examples
 from .model import ANYTHING, NOTHING, TYPES, Node
 from .patterns import exclude_each_other
 from .sameness import Sameness
@@ -45,6 +47,7 @@ class _Inclusion:
     def __init__(self) -> None:
         self._budget = Budget()
         self._validation = Validation(self._budget)
+        self._examples = Examples()
         self._same = Sameness(self._budget).same
         self._failed: dict[tuple[Node, _Case], tuple[str, list[_Problem]]] = {}  # with the path that led there first
         self._assumed: dict[tuple[Node, _Case], None] = {}  # shown or being shown, in that order
@@ -143,6 +146,12 @@ class _Inclusion:
         for keyword in ("anyOf", "oneOf"):
             if keyword in reader:
                 yield from self._some_branch(reader[keyword], case, kind, path)
+        if "oneOf" in reader and _all(case, "anyOf") and not _all(case, "oneOf"):
+            for value in self._examples.in_two(reader["oneOf"], case, kind):
+                sentence = (
+                    f"the writer allows {short(dump(value))}, which fits two alternatives of the reader's `oneOf`"
+                )
+                yield _Problem(path, "COMBINED_TYPE_CHANGED", sentence)
         if "not" in reader and not self._excludes(case, reader["not"], kind, path):
             yield _Problem(path, "NOT_TYPE_EXTENDED", "the reader's `not` excludes values that the writer may allow")
         if "if" in reader:

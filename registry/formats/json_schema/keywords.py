@@ -92,6 +92,13 @@ KEYWORDS: dict[int, dict[str, Shape]] = {
 }
 
 
+def is_tolerated(shape: Shape, value: Json) -> bool:
+    """Whether Confluent's registry takes a value that lacks its shape: an empty array, or one with a name twice."""
+    if not isinstance(value, list) or not all(isinstance(name, str) for name in value):
+        return False
+    return shape.fits(list(set(value)) if value else [{}])
+
+
 def draft_of(document: Json) -> int:
     named = _DRAFT.fullmatch(str(document.get("$schema"))) if isinstance(document, dict) else None
     return int(named[1]) if named else ANY_DRAFT

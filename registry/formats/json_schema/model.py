@@ -18,12 +18,15 @@ class Node(dict[str, Json]):
     and `enum`, which also stands for `const`, maps the `identity` of each value to the value.
     """
 
-    __slots__ = ("has_default", "place")
+    __slots__ = ("draft", "given", "has_default", "place", "target")
 
     def __init__(self, place: str, **keywords: object) -> None:
         super().__init__(keywords)
         self.place = place
         self.has_default = False
+        self.given: Json = {}  # the schema as it is written
+        self.draft = 0
+        self.target: Node | None = None  # of its `$ref`, if it has one
 
     def __hash__(self) -> int:  # type: ignore[override]
         return id(self)

@@ -7,17 +7,34 @@ means nothing.
 
 from __future__ import annotations
 
+import re
 from collections import deque
+from collections.abc import Iterator
 from typing import NamedTuple
 from urllib.parse import unquote, urljoin
 
 from ..json_text import MAX_NESTING, MAX_STEPS, Budget, Json, TooComplex, short, shown
 from ..schema import InvalidSchema
-from .keywords import ANNOTATIONS, KEYWORDS, NAMED_SCHEMAS, REFERENCES, SCHEMA, SCHEMAS, draft_of
+from .keywords import (
+    ANNOTATIONS,
+    ANY_DRAFT,
+    KEYWORDS,
+    NAMED_SCHEMAS,
+    REFERENCES,
+    SCHEMA,
+    SCHEMAS,
+    draft_of,
+    is_tolerated,
+)
 from .model import ANYTHING, NOTHING, Node, identity
 from .patterns import Patterns
 
 _NO_RESTRICTION = (*ANNOTATIONS, *REFERENCES, "$id", "id", "definitions", "$defs")
+_UNKNOWN_TO_JAVA = re.compile(r"\\[pPxN]\{|\\Q.*?(?:\\E|$)|\\.|\[(?:\\.|[^]\\])*+|(\(\?[P#]|\{(?![0-9]))", re.DOTALL)
+
+
+class _NoTarget(Exception):
+    """A `$ref` leads nowhere. That counts only if the schema uses it."""
 
 
 class _Scope(NamedTuple):
@@ -29,7 +46,14 @@ class _Scope(NamedTuple):
     source: str  # the name of the reference, or empty
 
 
-def parse_documents(document: Json, references: list[tuple[str, Json]]) -> Node:
+class Parsed(NamedTuple):
+    root: Node
+    nodes: dict[int, Node]  # by the id() of the JSON object
+    flaw: str
+    objection: str
+
+
+def parse_documents(document: Json, references: list[tuple[str, Json]]) -> Parsed:
     try:
         return _Parser().parse(document, references)
     except TooComplex:
@@ -42,20 +66,35 @@ class _Parser:
         self._scopes: dict[str, _Scope] = {}  # by URI, and by the name of a reference
         self._anchors: dict[tuple[int, str], Node] = {}  # by the id() of the scope's root
         self._unresolved: deque[tuple[Node, str, _Scope]] = deque()
+        self._flaw = ""
+        self._objections: dict[Node, str] = {}
         self._budget = Budget()
         self._patterns = Patterns(self._budget)
 
-    def parse(self, document: Json, references: list[tuple[str, Json]]) -> Node:
+    def parse(self, document: Json, references: list[tuple[str, Json]]) -> Parsed:
         for name, other in references:
             self._document(other, name)
         root = self._document(document, "")
+        dangling: dict[Node, str] = {}
         while self._unresolved:
             node, reference, scope = self._unresolved.popleft()
-            node.setdefault("allOf", []).append(self._target(reference, scope, node.place))
+            try:
+                target = self._target(reference, scope, node.place)
+            except _NoTarget as error:
+                dangling[node] = str(error)
+            else:
+                node.target = node.target if node.target is not None else target
+                node.setdefault("allOf", []).append(target)
+        used = _reached(root) if dangling or self._objections else {}
+        for refusal in (dangling[node] for node in used if node in dangling):
+            raise InvalidSchema(refusal)
         sizes: dict[Node, tuple[int, int] | None] = {}
         for node in self._nodes.values():
             _expansion(node, sizes, 0)
-        return root
+        objections = [self._objections[node] for node in used if node in self._objections]
+        if root.draft >= 2019:  # Confluent's library for these drafts also loads the definitions that nothing uses
+            objections += dangling.values()
+        return Parsed(root, self._nodes, self._flaw, next(iter(objections), ""))
 
     def _document(self, document: Json, name: str) -> Node:
         scope = self._scopes[name] = _Scope(name, document, draft_of(document), name)
@@ -70,15 +109,19 @@ class _Parser:
             return self._nodes[id(given)]
         self._budget.spend(5)
         node = self._nodes[id(given)] = Node(place)
-        node.has_default = "default" in given
+        node.has_default, node.given, node.draft = "default" in given, given, scope.draft
         shapes = KEYWORDS[scope.draft]
         known = {keyword: value for keyword, value in given.items() if keyword in shapes}
         for keyword, value in known.items():
             if not shapes[keyword].fits(value):
-                raise InvalidSchema(f"`{place}` has {shown(value)} as `{keyword}`, expected {shapes[keyword].name}")
-        for pattern in (*known.get("patternProperties", ()), *([known["pattern"]] if "pattern" in known else ())):
+                self._flaw = f"`{place}` has {shown(value)} as `{keyword}`, expected {shapes[keyword].name}"
+                if not is_tolerated(shapes[keyword], value):
+                    raise InvalidSchema(self._flaw)
+        for pattern in _patterns_of(known):
             if fault := self._patterns.fault(pattern):
                 raise InvalidSchema(f"`{place}` has the invalid pattern {shown(pattern)}: {fault}")
+        for objection in _objections(known, scope.draft):
+            self._objections[node] = f"`{place}` has {objection}"
         scope = self._enter(given, known, node, scope)
         self._unresolved.extend((node, known[keyword], scope) for keyword in REFERENCES if keyword in known)
         for keyword, value in known.items():
@@ -125,20 +168,16 @@ class _Parser:
         if address:
             found = self._scopes.get(self._joined(scope.uri, address, place)) or self._scopes.get(address)
             if found is None:
-                raise InvalidSchema(f"{refusal}, which is not among its references; URLs and files are never read")
+                raise _NoTarget(f"{refusal}, which is not among its references; URLs and files are never read")
             scope = found
         fragment = unquote(fragment)
         if (id(scope.root), fragment) in self._anchors:
             return self._anchors[id(scope.root), fragment]
-        first, *steps = fragment.split("/")
-        target = None if first else scope.root
-        for step in steps:
-            if isinstance(target, list) and step.isdecimal() and len(step) < 10 and int(step) < len(target):
-                target = target[int(step)]
-            else:
-                target = target.get(step.replace("~1", "/").replace("~0", "~")) if isinstance(target, dict) else None
+        target = _pointed_at(scope.root, fragment)
+        if target is None and fragment.startswith("/$defs/"):  # Confluent looks there too
+            target = _pointed_at(scope.root, fragment.replace("$defs", "definitions", 1))
         if target is None:
-            raise InvalidSchema(f"{refusal}, which does not exist")
+            raise _NoTarget(f"{refusal}, which does not exist")
         return self._node(target, scope, short(f"{scope.source}#{fragment}"))
 
     def _joined(self, base: str, address: str, place: str) -> str:
@@ -147,6 +186,47 @@ class _Parser:
             return urljoin(base, address)
         except ValueError:
             raise InvalidSchema(f"`{place}` has `{short(address)}`, which is no URI") from None
+
+
+def _pointed_at(root: Json, pointer: str) -> Json:
+    first, *steps = pointer.split("/")
+    target = None if first else root
+    for step in steps:
+        if isinstance(target, list) and step.isdecimal() and len(step) < 10 and int(step) < len(target):
+            target = target[int(step)]
+        else:
+            target = target.get(step.replace("~1", "/").replace("~0", "~")) if isinstance(target, dict) else None
+    return target
+
+
+def _reached(root: Node) -> dict[Node, None]:
+    """Return the nodes that can apply to a value or to a part of it."""
+    reached: dict[Node, None] = {}
+    waiting: list[Json] = [root]
+    for item in waiting:
+        if isinstance(item, Node):
+            if item not in reached:
+                reached[item] = None
+                waiting += (inner for keyword, inner in item.items() if keyword != "enum")
+        elif isinstance(item, dict | list):
+            waiting += item.values() if isinstance(item, dict) else item
+    return reached
+
+
+def _objections(known: dict[str, Json], draft: int) -> Iterator[str]:
+    """Say what Confluent's registry cannot load. It takes a schema without `$schema` for one of draft 7."""
+    for keyword in ("exclusiveMinimum", "exclusiveMaximum"):
+        if draft == ANY_DRAFT and isinstance(known.get(keyword), bool):
+            yield f"{shown(known[keyword])} as `{keyword}`, expected a number unless `$schema` names draft 4"
+    if draft == 2019 and isinstance(known.get("items"), list):
+        yield "an array as `items`, expected a schema"
+    for pattern in _patterns_of(known):
+        for strange in filter(None, _UNKNOWN_TO_JAVA.findall(pattern)):
+            yield f"the pattern {shown(pattern)}, in which Java does not know `{strange}`"
+
+
+def _patterns_of(known: dict[str, Json]) -> list[str]:
+    return [*known.get("patternProperties", ()), *([known["pattern"]] if "pattern" in known else ())]
 
 
 def _modernize(node: Node) -> None:

@@ -15,7 +15,7 @@ from google.protobuf.descriptor_pb2 import FieldDescriptorProto
 from ..json_text import PROBLEMS_TOLD, problem, short
 
 _KINDS = {int(number): name.removeprefix("TYPE_").lower() for name, number in FieldDescriptorProto.Type.items()}
-_ENCODINGS = dict.fromkeys(("uint32", "int64", "uint64", "bool", "enum"), "int32") | {
+ENCODINGS = dict.fromkeys(("uint32", "int64", "uint64", "bool", "enum"), "int32") | {
     "sint64": "sint32",
     "sfixed32": "fixed32",
     "sfixed64": "fixed64",
@@ -84,7 +84,7 @@ def _named(field: FieldDescriptor) -> str:
 
 
 def _encoding(field: FieldDescriptor) -> str:
-    return _ENCODINGS.get(_KINDS[field.type], _KINDS[field.type])
+    return ENCODINGS.get(_KINDS[field.type], _KINDS[field.type])
 
 
 def _same_message(ours: Descriptor, theirs: Descriptor) -> bool:
@@ -106,6 +106,8 @@ def _compare_types(read: FieldDescriptor, written: FieldDescriptor) -> str | Non
             "but a field must keep its message type"
         )
     elif read.is_repeated != written.is_repeated and not ours and _encoding(read) != "string":
+        if read.is_repeated and not written.has_presence:  # a list reads one number, but not the other way round
+            return None
         rule = "FIELD_NUMERIC_LABEL_CHANGED"
         sentence = (
             f"it is repeated only for the {'reader' if read.is_repeated else 'writer'}, "

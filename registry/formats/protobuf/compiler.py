@@ -21,7 +21,7 @@ from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorP
 from google.protobuf.message import DecodeError, Message
 
 from ..schema import InvalidSchema
-from .well_known import package_folders, well_known_descriptors, well_known_texts
+from .well_known import CONFLUENT_TEXTS, package_folders, well_known_texts
 
 MAX_COMPILER_MEMORY = 512 << 20  # protoc repeats a long name in each member, so its memory can grow with the square
 MAX_COMPILER_MS = 3000  # of processor time, so that a busy machine refuses no more schemas than an idle one
@@ -41,12 +41,16 @@ _PLACE = re.compile(r"(?:/dev/fd/(\d+)|[^:]*):(\d+):(\d+): ")
 _FIRST_DESCRIPTOR = 16  # above those that Python opens in the compiler's process
 
 
+class OverLimit(InvalidSchema):
+    """The schema may be right, but it needs too much time or memory."""
+
+
 def compile_schema(schema: File, references: Imports) -> list[FileDescriptorProto]:
     """Return the descriptors of the schema's imports, each after its own imports, and last that of the schema."""
     for name in references:
         if name == ROOT or not _IMPORT_PATH.fullmatch(name):
             raise InvalidSchema(f"the name of a reference must be a relative path such as a/b.proto: {name[:200]!r}")
-    files: dict[str, File] = {**well_known_descriptors(), **references, ROOT: schema}
+    files: dict[str, File] = {**CONFLUENT_TEXTS, **references, ROOT: schema}
     descriptors = FileDescriptorSet()
     contents: dict[int, bytes] = {}
     names: dict[int, str] = {}
@@ -116,9 +120,9 @@ def _run(arguments: list[str], contents: dict[int, bytes], names: dict[int, str]
     if len(compiled) == MAX_COMPILED_BYTES:
         raise too_large()
     if process.returncode in (-signal.SIGXCPU, -signal.SIGKILL):
-        raise InvalidSchema(f"the schema takes more than {MAX_COMPILER_MS:,} ms to compile")
+        raise OverLimit(f"the schema takes more than {MAX_COMPILER_MS:,} ms to compile")
     if any(re.match("MemoryError|cannot allocate memory|.*std::bad_alloc", line) for line in errors):
-        raise InvalidSchema(f"the schema takes more than {MAX_COMPILER_MEMORY:,} bytes of memory to compile")
+        raise OverLimit(f"the schema takes more than {MAX_COMPILER_MEMORY:,} bytes of memory to compile")
     if not errors or process.returncode < 0:
         raise InvalidSchema("protoc cannot read the schema: it is malformed or nested too deeply")
     raise InvalidSchema(_sentence(next((line for line in errors if line.startswith(f"{ROOT}: ")), errors[0]), names))
@@ -144,5 +148,5 @@ def _sentence(error: str, names: dict[int, str]) -> str:
     return error.replace("was not found or had errors", "is neither a reference nor a well-known file")
 
 
-def too_large() -> InvalidSchema:
-    return InvalidSchema(f"the schema and its imports have more than {MAX_COMPILED_BYTES:,} bytes")
+def too_large() -> OverLimit:
+    return OverLimit(f"the schema and its imports have more than {MAX_COMPILED_BYTES:,} bytes")

@@ -10,7 +10,7 @@ import re
 
 from google.protobuf.descriptor_pb2 import DescriptorProto
 
-from .compiler import File, Imports, compile_schema
+from .compiler import ROOT, File, Imports, compile_schema
 
 _MARK = DescriptorProto.ReservedRange(start=536_870_001, end=536_870_002)
 _OPTION_OR_SKIPPED = re.compile(
@@ -19,18 +19,27 @@ _OPTION_OR_SKIPPED = re.compile(
 )
 
 
-def with_maps(schema: File, imports: Imports) -> File:
-    """Return a descriptor for such text, and any other schema as it is."""
-    if not isinstance(schema, str) or "map_entry" not in schema:
-        return schema
-    marked = _OPTION_OR_SKIPPED.sub(lambda found: f"reserved {_MARK.start};" if found[1] else found[0], schema)
-    if marked == schema:
-        return schema
-    file = compile_schema(marked, imports)[-1]
-    messages = list(file.message_type)
-    for message in messages:
-        messages += message.nested_type
-        if list(message.reserved_range) == [_MARK]:
-            message.ClearField("reserved_range")
-            message.options.map_entry = True
-    return file
+def with_maps(schema: File, imports: Imports) -> tuple[File, Imports]:
+    """Return the schema and its imports, with a descriptor in place of each such text."""
+    files = {**imports, ROOT: schema}
+    marked = {path: text for path, file in files.items() if (text := _marked(file))}
+    if not marked:
+        return schema, imports
+    for file in compile_schema(marked.get(ROOT, schema), {path: marked.get(path, imports[path]) for path in imports}):
+        if file.name in marked:
+            files[file.name] = file
+            messages = list(file.message_type)
+            for message in messages:
+                messages += message.nested_type
+                if list(message.reserved_range) == [_MARK]:
+                    message.ClearField("reserved_range")
+                    message.options.map_entry = True
+    return files.pop(ROOT), files
+
+
+def _marked(file: File) -> str:
+    """Return the text with marks, or nothing if it needs none."""
+    if not isinstance(file, str) or "map_entry" not in file:
+        return ""
+    marked = _OPTION_OR_SKIPPED.sub(lambda found: f"reserved {_MARK.start};" if found[1] else found[0], file)
+    return "" if marked == file else marked

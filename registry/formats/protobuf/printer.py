@@ -19,11 +19,11 @@ from google.protobuf.message import Message
 
 from ..schema import InvalidSchema
 from .options import OptionPrinter, quoted
+from .syntax import LAST_FIELD_NUMBER
 
 T = TypeVar("T")
 Lines = list[str]
 
-_LAST_FIELD_NUMBER = (1 << 29) - 1
 _LAST_ENUM_NUMBER = (1 << 31) - 1
 _VISIBILITY = {pb.VISIBILITY_UNSET: "", pb.VISIBILITY_LOCAL: "local ", pb.VISIBILITY_EXPORT: "export "}
 
@@ -35,9 +35,13 @@ class _Statement(NamedTuple):
     declares: list[str]  # the names of the messages of its maps and groups
 
 
-def print_file(file: pb.FileDescriptorProto, pool: DescriptorPool, *, normalize: bool = False) -> str:
-    """`pool` has the file and its imports. `normalize` sorts each list whose order has no meaning."""
-    return _Printer(file, pool, normalize).text()
+def print_file(
+    file: pb.FileDescriptorProto, pool: DescriptorPool, *, normalize: bool = False, maps: bool = True
+) -> str:
+    """`pool` has the file and its imports. `normalize` sorts each list whose order has no meaning. Without `maps`,
+    a map is printed as the message of its entries.
+    """
+    return _Printer(file, pool, normalize, maps).text()
 
 
 def _default_json_name(name: str) -> str:
@@ -53,10 +57,11 @@ def _range(first: int, last: int, highest: int | None) -> str:
 
 
 class _Printer:
-    def __init__(self, file: pb.FileDescriptorProto, pool: DescriptorPool, normalize: bool):
+    def __init__(self, file: pb.FileDescriptorProto, pool: DescriptorPool, normalize: bool, maps: bool):
         self.file = file
         self.assignments = OptionPrinter(pool).assignments
         self.normalize = normalize
+        self.maps = maps
         self.syntax = file.syntax or "proto2"
 
     def text(self) -> str:
@@ -135,7 +140,7 @@ class _Printer:
             lines += member
         for enum in self.ordered(message.enum_type, lambda enum: enum.name):
             lines += self.enum(enum)
-        highest = None if message.options.message_set_wire_format else _LAST_FIELD_NUMBER
+        highest = None if message.options.message_set_wire_format else LAST_FIELD_NUMBER
         for span in self.ordered(message.extension_range, lambda span: span.start):
             lines.append(f"extensions {_range(span.start, span.end - 1, highest)}{self.brackets(span.options)};")
         spans = [(span.start, span.end - 1) for span in message.reserved_range]
@@ -170,7 +175,7 @@ class _Printer:
             del types[field.type_name]
             head = f"{self.label(field)}group {own.name} {tail}"
             return _Statement(_block(head, self.body(field.type_name, own)), [own.name])
-        if own is not None and own.options.map_entry:
+        if own is not None and own.options.map_entry and self.maps:
             key, value = map(self.type_name, own.field)
             return _Statement([f"map<{key}, {value}> {field.name} {tail};"], [own.name])
         return _Statement([f"{self.label(field)}{self.type_name(field)} {field.name} {tail};"], [])

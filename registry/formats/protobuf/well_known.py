@@ -1,13 +1,30 @@
-"""Finds the files that a schema may import without a reference, in the installed packages."""
+"""The files that a schema may import without a reference: Google's from the installed packages, and Confluent's."""
 
 from __future__ import annotations
 
-import ast
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
-from google.protobuf.descriptor_pb2 import FileDescriptorProto
+_DEFINITIONS = {
+    "meta": """import "google/protobuf/descriptor.proto";
+        message Meta {
+          string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4;
+        }
+        message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }"""
+    + "".join(
+        f"extend google.protobuf.{owner.title().replace('_', '')}Options {{ Meta {owner}_meta = 1088; }}"
+        for owner in ("file", "message", "field", "enum", "enum_value")
+    ),
+    "type/decimal": "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+    "type/variant": "message Variant { bytes metadata = 1; bytes value = 2; }",
+    "types/decimal": 'import public "confluent/type/decimal.proto";',  # its path in confluent-kafka for Python
+}
+CONFLUENT_TEXTS = {
+    f"confluent/{path}.proto": f'syntax = "proto3"; package confluent{".type" * ("/" in path)}; {definitions}'
+    for path, definitions in _DEFINITIONS.items()
+}
+"""The names and numbers that Confluent's serializers use, by the path of their import."""
 
 
 def package_folders(package: str) -> list[Path]:
@@ -22,19 +39,3 @@ def well_known_texts() -> dict[str, Path]:
     places = [(folder / "_proto", "google/protobuf/**/*.proto") for folder in package_folders("grpc_tools")]
     places += [(folder.parents[1], "google/type/*.proto") for folder in package_folders("google.type")]
     return {path.relative_to(root).as_posix(): path for root, pattern in places for path in root.glob(pattern)}
-
-
-@cache
-def well_known_descriptors() -> dict[str, FileDescriptorProto]:
-    """Return the files confluent/*, if confluent-kafka is installed.
-
-    It has them only as generated modules. An import would load its whole client, so this reads their one constant.
-    """
-    files = [
-        FileDescriptorProto.FromString(ast.literal_eval(node.args[0]))
-        for folder in package_folders("confluent_kafka")
-        for path in folder.glob("schema_registry/confluent/**/*_pb2.py")
-        for node in ast.walk(ast.parse(path.read_bytes()))
-        if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "AddSerializedFile"
-    ]
-    return {file.name: file for file in files}

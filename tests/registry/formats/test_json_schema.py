@@ -30,7 +30,7 @@ def accepts(schema, value):
         ({"required": True}, "as `required`"),
         ({"minLength": -1}, "as `minLength`"),
         ({"pattern": "(a"}, "invalid pattern"),
-        ({"$defs": {"A": {"$ref": "#/$defs/B"}}}, r"refers to `#/\$defs/B`, which does not exist"),
+        ({"$ref": "#/$defs/A", "$defs": {"A": {"$ref": "#/$defs/B"}}}, r"refers to `#/\$defs/B`, which does not exist"),
         ({"$ref": "#nothing"}, "does not exist"),
         ({"$id": "urn:a", "$ref": "//["}, "no URI"),
         ("string", "expected a schema"),

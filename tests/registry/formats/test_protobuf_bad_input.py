@@ -6,17 +6,20 @@ import base64
 import os
 import sys
 import tempfile
+from functools import partial
 
 import psutil
 import pytest
 from google.protobuf import text_format
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
-from barnabas.registry.formats.protobuf import compiler, parse
+from barnabas.registry import formats
+from barnabas.registry.formats.protobuf import compiler
 from barnabas.registry.formats.schema import InvalidSchema, Source
 from barnabas.storage.records.plain import varint
 from support.limits import at_limit
 
+parse = partial(formats.parse, "PROTOBUF")
 PROTO3 = 'syntax = "proto3";'
 OPTION = f"""{PROTO3} import "google/protobuf/descriptor.proto";
     message R {{ R r = 1; }} extend google.protobuf.FileOptions {{ R o = 5000; }}"""
@@ -113,7 +116,7 @@ def test_a_bad_schema_is_refused_with_its_reason(case):
 )
 def test_an_import_of_a_valid_file_on_the_disk_is_not_followed(way, tmp_path_factory, monkeypatch):
     file = tmp_path_factory.mktemp("imports") / "x.proto"
-    file.write_text(PROTO3)
+    file.write_text(f"{PROTO3} message X {{}}")
     monkeypatch.chdir(file.parent)
     path = {
         "absolute": str(file),
@@ -121,7 +124,7 @@ def test_an_import_of_a_valid_file_on_the_disk_is_not_followed(way, tmp_path_fac
         "relative": os.path.relpath(file, "/dev"),
         "through a well-known folder": "google/protobuf" + "/.." * 30 + str(file),
     }[way]
-    for text in (f'{PROTO3} import "{path}";', descriptor(f'dependency: "{path}"')):
+    for text in (f'{PROTO3} import "{path}"; message A {{ X x = 1; }}', descriptor(f'dependency: "{path}"')):
         with pytest.raises(InvalidSchema, match=NO_IMPORT):
             parse(text)
 

@@ -1,7 +1,7 @@
 """A table of changes to Protobuf schemas, with the levels that allow each.
 
-The verdicts follow Protobuf's language guide and Confluent's documented rules. They were not compared with Confluent's
-server. BACKWARD means that the new schema reads the old records, FORWARD the opposite, and FULL both.
+The verdicts follow Protobuf's language guide and Confluent's documented rules.
+BACKWARD means that the new schema reads the old records, FORWARD the opposite, and FULL both.
 """
 
 from __future__ import annotations
@@ -81,8 +81,9 @@ CHANGES = {
     ),
     "repeat a string": (*of_type("string", "repeated string"), FULL, ""),
     "repeat a message": (*of_type("X", "repeated X"), FULL, ""),
-    "repeat a number": (*of_type("int32", "repeated int32"), NONE, REPEATED),
-    "repeated enum to one": (*of_type("repeated E", "E"), NONE, REPEATED),
+    "repeat a number": (*of_type("int32", "repeated int32"), BACKWARD, REPEATED),
+    "repeated enum to one": (*of_type("repeated E", "E"), FORWARD, REPEATED),
+    "repeat an optional number": (*of_type("optional int32", "repeated int32"), NONE, REPEATED),
     "unpack numbers": (proto3("repeated " + A), proto3("repeated int32 a = 1 [packed = false];"), FULL, ""),
     "make a field optional": (*of_type("int32", "optional int32"), FULL, ""),
     "remove an optional field": (proto3(f"optional {A} optional {B}"), proto3(f"optional {A}"), FULL, ""),

@@ -13,7 +13,7 @@ from protobuf_batches import compile_all
 from random_protos import OPTIONS, RandomFile
 
 from barnabas.registry.formats.protobuf import ProtobufSchema, parse
-from barnabas.registry.formats.protobuf.well_known import well_known_descriptors, well_known_texts
+from barnabas.registry.formats.protobuf.well_known import CONFLUENT_TEXTS, well_known_texts
 from barnabas.registry.formats.schema import InvalidSchema, Source
 
 WRITTEN = """// An order.
@@ -83,7 +83,7 @@ def with_custom_options(files: list[FileDescriptorProto]) -> bytes:
 
 @pytest.mark.long
 def test_each_well_known_file_can_be_imported():
-    names = [*well_known_texts(), *well_known_descriptors()]
+    names = [*well_known_texts(), *CONFLUENT_TEXTS]
     assert {"google/protobuf/any.proto", "google/type/date.proto", "confluent/type/decimal.proto"} <= set(names)
     assert parse("".join(f'import "{name}";' for name in names)).text.count("import") == len(names)
 
