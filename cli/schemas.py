@@ -9,6 +9,7 @@ import msgspec
 
 from ..client import user_text
 from ..client.errors import BarnabasError
+from ..registry.contexts import EVERY
 from ..registry.errors import Code
 from ..registry.formats.json_text import load
 from ..registry.records import Config, Version
@@ -17,11 +18,14 @@ from .common.output import as_json, counted, numbers, table, wrapped
 from .common.registry_options import registry_of
 from .parsers.schemas import _TYPES
 
+_SENT = {"schema", "schemaType", "references", "metadata", "ruleSet"}
+_OF_BODIES = {*_SENT, "subject", "version", "id", "guid", "deleted", "ts"}
+
 
 def run_list(arguments: argparse.Namespace) -> int:
     registry = registry_of(arguments)
     if arguments.subject is None:
-        found = registry.call("GET", ["schemas"], list[Version], latestOnly=True)
+        found = registry.call("GET", ["schemas"], list[Version], latestOnly=True, subjectPrefix=EVERY)
     else:
         known = registry.call("GET", ["subjects", arguments.subject, "versions"], list[int])
         found = [registry.version(arguments.subject, number) for number in known]
@@ -67,8 +71,22 @@ def _candidate(arguments: argparse.Namespace) -> dict[str, object]:
         text = user_text.read_user_file("/dev/stdin" if arguments.file == "-" else arguments.file)
     except user_text.NotText as error:
         raise BarnabasError(f"{arguments.file}: {error}") from None
+    if (body := _saved_body(text)) is not None:
+        kind = str(body.get("schemaType") or arguments.type or "avro").upper()
+        if arguments.type and arguments.type.upper() != kind:
+            raise WrongUsage(f"{arguments.file} is the body of a request with the schemaType {kind}: leave out --type")
+        return body | {"schemaType": kind} | ({"references": arguments.reference} if arguments.reference else {})
     kind = arguments.type or _format_of(Path(arguments.file), text)
     return {"schema": text, "schemaType": kind.upper(), "references": arguments.reference}
+
+
+def _saved_body(text: str) -> dict[str, object] | None:
+    """Return the request if the file is one that was saved for curl, or an answer. No schema looks like that."""
+    with suppress(ValueError):
+        document = load(text, ValueError, "the schema")
+        if isinstance(document, dict) and isinstance(document.get("schema"), str) and document.keys() <= _OF_BODIES:
+            return {name: value for name, value in document.items() if name in _SENT}
+    return None
 
 
 def _format_of(file: Path, text: str) -> str:

@@ -163,6 +163,7 @@ CAUSES = {
     "PartitionsAdded": "a client added partitions",
     "RegistryServing": "it has read `_schemas`",
     "SchemaDeleted": "a client asked for it",
+    "SchemaOnlyAcceptedHere": "Invalid schema: the default of the field `Order.note` does not fit its type",
     "SchemaRegistered": "a client asked for it",
     "TimeAdvanced": "a test asked for it",
     "TimeoutsFrozen": "a test asked for it",

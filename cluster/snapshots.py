@@ -115,10 +115,11 @@ def load_into(formatted: FormattedCluster, snapshot: Snapshot) -> None:
 
 def _keep_highest_id(source: Path, target: Path) -> None:
     """Clients outlive a restore and remember schemas by id, so the only data of a registry node must not go back."""
-    from ..registry.highest_id import read_highest_id, write_highest_id
+    from ..registry.highest_id import read_highest_id, read_highest_ids, write_highest_id
 
     _copy(source, {IDENTITY}, target)
-    write_highest_id(target, max(read_highest_id(source), read_highest_id(target)))
+    for context, number in read_highest_ids(source).items():
+        write_highest_id(target, max(number, read_highest_id(target, context)), context)
 
 
 def copy_identities(snapshot: Snapshot, directory: Path) -> None:

@@ -10,14 +10,34 @@ from urllib.parse import parse_qsl, unquote
 import msgspec
 
 from .changes import HIGHEST_NUMBER
+from .contexts import context_of
+from .contracts import Contract, Metadata, RuleSet
 from .errors import Code, RegistryError
 from .formats import FORMATS
-from .lookup import Candidate
+from .lookup import MAX_SCHEMA_BYTES, Candidate
 from .parsed_schemas import invalid
-from .records import Kind, Reference
+from .records import LEVELS, Kind, Reference
 from .subjects import LATEST
 
 T = TypeVar("T")
+
+_SETTINGS = {
+    "normalize": ("normalize", bool),
+    "alias": ("alias", str),
+    "compatibilityGroup": ("compatibility_group", str),
+    "defaultMetadata": ("default_metadata", Metadata),
+    "defaultRuleSet": ("default_rule_set", RuleSet),
+    "overrideMetadata": ("override_metadata", Metadata),
+    "overrideRuleSet": ("override_rule_set", RuleSet),
+}
+_IDLE_SETTINGS = {
+    "aliasForDeks": str,
+    "compatibilityPolicy": str,
+    "validateFields": bool,
+    "validateNewSchemas": bool,
+    "validateRules": bool,
+}
+"""Settings of Confluent's registry that a strict one stores and serves. They have no effect."""
 
 Permit = Callable[[str | None], Awaitable[None]]
 """Raises RegistryError unless the client may add a version to this subject. None: unless it may change everything."""
@@ -36,28 +56,37 @@ class SchemaBody(msgspec.Struct, rename="camel"):
 
 
 class Call:
-    """`path` has the decoded parts of the path. They are split first, because a subject may contain a slash."""
+    """`path` has the decoded parts of the path. They are split first, because a subject may contain a slash. A path
+    that begins with `/contexts/NAME` has that part in `context`.
+    """
 
-    def __init__(self, target: str, body: bytes, permit: Permit | None = None) -> None:
+    def __init__(self, target: str, body: bytes, permit: Permit | None = None, *, strict: bool = False) -> None:
         self.permit = permit  # None: the client may do everything
         path, _, query = target.partition("?")
         try:
             self.path = [unquote(part, errors="strict") for part in path.split("/") if part]
         except UnicodeDecodeError:
             raise RegistryError(Code.BAD_REQUEST, "The path is not UTF-8.") from None
-        self.query = dict(parse_qsl(query)) if query else {}
-        self._body = body
+        self.context: str | None = None  # None: the path names none
+        if len(self.path) > 2 and self.path[0] == "contexts":
+            self.context, self.path = context_name(self.path[1]), self.path[2:]
+        self._pairs = parse_qsl(query, keep_blank_values=True) if query else []
+        self.query = dict(self._pairs)
+        self._body, self._strict = body, strict
 
     def flag(self, name: str) -> bool:
         return self.query.get(name, "").lower() == "true"
 
+    def repeated(self, name: str) -> list[str]:
+        return [value for key, value in self._pairs if key == name]
+
     def page(self, items: Sequence[T]) -> Sequence[T]:
-        """Return the items that `offset` and `limit` ask for. A negative limit is none."""
+        """Return the items that `offset` and `limit` ask for. A limit below 1 is none."""
         offset, limit = self._whole("offset", 0), self._whole("limit", -1)
-        return items[max(0, offset) :][: None if limit < 0 else limit]
+        return items[max(0, offset) :][: None if limit < 1 else limit]
 
     def _whole(self, name: str, default: int) -> int:
-        text = self.query.get(name, str(default))
+        text = self.query.get(name) or str(default)
         if not re.fullmatch(r"-?[0-9]{1,10}", text):
             raise RegistryError(Code.BAD_REQUEST, f"The parameter {name} is not a whole number.")
         return int(text)
@@ -70,29 +99,80 @@ class Call:
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise RegistryError(Code.BAD_REQUEST, f"The body is not JSON: {error}.") from None
 
-    def candidate(self) -> tuple[Candidate, int, int]:
-        """Return the schema of the body, and the id and the version that it asks for; 0 where it leaves them open."""
+    def candidate(self) -> tuple[Candidate, int | None, int]:
+        """Return the schema of the body, the id that it asks for or None, and the version or 0."""
         body = self.body(SchemaBody)
         kind = body.schema_type or "AVRO"
         if kind not in FORMATS:
             raise invalid(f"its type is not one of {', '.join(FORMATS)}.")
-        if not body.schema:
-            raise invalid("the body has no schema.")
-        if any((body.metadata or {}).values()) or any((body.rule_set or {}).values()):
-            raise invalid("this registry keeps no metadata and no rules.")
-        number, version = max(0, body.id or 0), max(0, body.version or 0)
-        if max(number, version) > HIGHEST_NUMBER:
+        if max(body.id or 0, body.version or 0) > HIGHEST_NUMBER:
             raise invalid(f"its id or version is above {HIGHEST_NUMBER}.")
-        return (
-            Candidate(cast("Kind", kind), body.schema, body.references or (), self.flag("normalize")),
-            number,
-            version,
+        contract = Contract(
+            self._field("metadata", body.metadata, Metadata, Code.INVALID_SCHEMA),
+            self._field("ruleSet", body.rule_set, RuleSet, Code.INVALID_SCHEMA),
         )
+        candidate = Candidate(
+            cast("Kind", kind), body.schema or "", body.references or (), self.flag("normalize"), contract
+        )
+        return candidate, None if body.id is None or body.id < 0 else body.id, max(LATEST, body.version or 0)
+
+    def settings(self) -> dict[str, object]:
+        """Return the fields of `Config` that the body changes. If strict, a null removes a setting."""
+        if len(self._body) > MAX_SCHEMA_BYTES:
+            raise RegistryError(Code.INVALID_LEVEL, f"The settings have more than {MAX_SCHEMA_BYTES} bytes.")
+        changed: dict[str, object] = {}
+        idle: dict[str, object] = {}
+        wrong_level = RegistryError(
+            Code.INVALID_LEVEL, f"Invalid compatibility level. Valid values are {', '.join(LEVELS)}."
+        )
+        for name, value in self.body(dict[str, Any]).items():
+            if value is None and not self._strict:
+                continue
+            if name == "compatibility":
+                changed["compatibility_level"] = level = None if value is None else str(value).upper()
+                if level not in (*LEVELS, None):
+                    raise wrong_level
+            elif name in _SETTINGS:
+                field, kind = _SETTINGS[name]
+                changed[field] = self._field(
+                    name, value, kind, Code.BAD_REQUEST if kind is bool else Code.INVALID_LEVEL
+                )
+            elif name in _IDLE_SETTINGS and self._strict:
+                idle[name] = self._field(name, value, _IDLE_SETTINGS[name], Code.BAD_REQUEST)
+            elif value and not self._strict:
+                sentence = f"This registry has no setting {name!r:.100}: it has compatibility, {', '.join(_SETTINGS)}."
+                raise RegistryError(Code.INVALID_LEVEL, sentence)
+        if not changed and not self._strict:
+            raise wrong_level
+        new_subject(str(changed.get("alias")))
+        return changed | {"unknown": idle}
+
+    def _field(self, name: str, value: object, kind: type[T], code: Code) -> T | None:
+        if value is None:
+            return None
+        try:
+            filled = {key: one for key, one in value.items() if one} if isinstance(value, dict) else value
+            found = msgspec.convert(filled, kind)
+            fault = next(found.faults(), "") if isinstance(found, RuleSet) else ""
+        except msgspec.ValidationError as error:
+            fault = f"{error!s:.300}"
+        if fault:
+            code = Code.INVALID_RULES if kind is RuleSet and self._strict else code
+            raise RegistryError(code, f"The field {name} is not valid: {fault}.")
+        return found
+
+
+def context_name(text: str) -> str:
+    """Return the context that a path names, with or without its dot and its colons."""
+    name = text.removeprefix(":").removesuffix(":")
+    if ":" in name:
+        raise RegistryError(Code.BAD_REQUEST, f"The context {text!a} is not valid: its name has a colon.")
+    return context_of(f":.{name.removeprefix('.')}:")
 
 
 def version_number(text: str) -> int:
     """Return the version in a path, or LATEST."""
-    if text in ("latest", "-1"):
+    if text.lower() in ("latest", "-1"):
         return LATEST
     if not re.fullmatch(r"[0-9]{1,10}", text) or not 1 <= int(text) <= HIGHEST_NUMBER:
         sentence = f"The specified version '{text}' is not a valid version id: give 1 to {HIGHEST_NUMBER}, or latest."

@@ -26,6 +26,7 @@ from ..transport.clock import monotonic
 from ..transport.http_server import MAX_CONNECTIONS, Request
 from ..transport.passwords import PasswordChecks
 from .calls import Permit
+from .contexts import split
 from .errors import Code, RegistryError
 from .own_login import own_login
 from .schema_log import TOPIC
@@ -153,9 +154,10 @@ def _basic_login(authorization: bytes) -> bytes | None:
 
 
 def _topic_of(subject: str) -> str:
-    """Return T for the subjects T-key and T-value, and for any other its own name."""
-    topic, _, part = subject.rpartition("-")
-    return topic if topic and part in ("key", "value") else subject
+    """Return T for the subjects T-key and T-value, and for any other its own name. The context does not count."""
+    name = split(subject)[1] or subject
+    topic, _, part = name.rpartition("-")
+    return topic if topic and part in ("key", "value") else name
 
 
 async def _answer(asking: Awaitable[T]) -> T:

@@ -12,8 +12,10 @@ from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeVar
+from typing import Literal, TypeVar
 from weakref import WeakValueDictionary
+
+from msgspec.structs import replace
 
 from . import formats
 from .errors import Code, RegistryError
@@ -29,10 +31,20 @@ OTHER_COST = 2_000
 LARGE_TEXT = 32 << 10  # characters of a schema and its references
 
 T = TypeVar("T")
+Form = Literal["text", "identity", "normalized", "flaw", "objection", "serialized", "resolved"]
+"""A property of `Schema`, or a format that a request can ask for."""
 
 
-def sources_of(subjects: Subjects, references: Sequence[Reference]) -> tuple[Source, ...]:
-    """Return all schemas that these references need, each after those that it needs itself. Raises RegistryError."""
+def sources_of(subjects: Subjects, references: Sequence[Reference], subject: str = "") -> tuple[Source, ...]:
+    """Return all schemas that these references of a subject need, each after those that it needs itself. Raises
+    RegistryError.
+    """
+
+    def located(references: Sequence[Reference], subject: str) -> list[Reference]:
+        found = [(one, subjects.referenced(one, subject)) for one in references]
+        return [replace(one, subject=version.subject) if version else one for one, version in found]
+
+    references = located(references, subject)
     sources: dict[Reference, Source] = {}
     begun: set[Reference] = set()
     waiting = list(reversed(references))
@@ -51,9 +63,10 @@ def sources_of(subjects: Subjects, references: Sequence[Reference]) -> tuple[Sou
             raise invalid(f"it needs more than {MAX_REFERENCES} other schemas.")
         if size > MAX_REFERENCED_TEXT:
             raise invalid(f"the schemas that it needs have more than {MAX_REFERENCED_TEXT} characters.")
-        if any(inner in begun and inner not in sources for inner in version.references):
+        inners = located(version.references, version.subject)
+        if any(inner in begun and inner not in sources for inner in inners):
             raise invalid(f"its references form a circle at '{reference.subject}'.")
-        waiting += reversed(version.references)
+        waiting += reversed(inners)
     last = {reference.name: reference for reference in sources}
     for reference in references:  # if a name stands for two versions, the schema's own comes last, and so counts
         if last[reference.name] != reference:
@@ -85,7 +98,7 @@ class _Entry:
         return self.schema is not None or bool(self.refusal)
 
 
-_Key = tuple[str, str, tuple[Source, ...]]
+_Key = tuple[str, str, tuple[Source, ...], bool]
 
 
 class ParsedSchemas:
@@ -100,29 +113,30 @@ class ParsedSchemas:
         self._size = 0
         self._large = asyncio.Lock()
 
-    async def text(self, subjects: Subjects, content: Content, form: str = "") -> str:
-        """Return the text to store, or the form "normalized" or "serialized" of the schema."""
-        entry, schema = await self._parse(subjects, content)
-        if not form:
-            return schema.text
+    async def text(
+        self, subjects: Subjects, subject: str, content: Content, form: Form = "text", *, respelled: bool = False
+    ) -> str:
+        """Return a form of a schema in this subject. `respelled`: as the other strictness would spell it."""
+        entry, schema = await self._parse(subjects, subject, content, strict=subjects.strict != respelled)
         if form not in entry.forms:
             async with entry.busy:
                 if form not in entry.forms:
-                    entry.forms[form] = await self._in_thread(
-                        entry.size, lambda: schema.normalized if form == "normalized" else schema.formatted(form)
-                    )
+                    entry.forms[form] = await self._in_thread(entry.size, partial(_form, schema, form))
         return entry.forms[form]
 
     async def problems(
-        self, subjects: Subjects, content: Content, earlier: Sequence[Version], level: Level
+        self, subjects: Subjects, subject: str, content: Content, earlier: Sequence[Version], *, strict: bool
     ) -> list[str]:
-        """Say why a schema is not compatible with these versions, for the newest one with which it is not."""
-        ours, new = await self._parse(subjects, content)
+        """Say why a schema is not compatible with these versions, for the newest one with which it is not. `strict`
+        asks for the verdict of Confluent's registry.
+        """
+        level = subjects.level(subject)
+        ours, new = await self._parse(subjects, subject, content, strict=subjects.strict)
         for version in reversed(earlier) if level != "NONE" else ():
             if version.schema_type != content[0]:
                 return [f"Version {version.version} has the type {version.schema_type}, the new schema {content[0]}."]
-            theirs, old = await self._parse(subjects, version.content)
-            compare = partial(_compare, new, old, version.version, level)
+            theirs, old = await self._parse(subjects, subject, version.content, strict=subjects.strict)
+            compare = partial(_compare, new, old, version.version, level, strict=strict)
             if found := await self._in_thread(max(ours.size, theirs.size), compare):
                 return found
         return []
@@ -131,13 +145,15 @@ class ParsedSchemas:
         """Free the schemas that were stored with these texts, in whatever form they were sent."""
         for key, (entry, size) in list(self._cache.items()):
             assert entry.schema is not None, "only valid schemas are remembered"
-            if not texts.isdisjoint((key[1], entry.schema.text, *entry.forms.values())):
+            if not texts.isdisjoint((key[1], *entry.forms.values())):
                 del self._cache[key]
                 self._size -= size
 
-    async def _parse(self, subjects: Subjects, content: Content) -> tuple[_Entry, Schema]:
+    async def _parse(
+        self, subjects: Subjects, subject: str, content: Content, *, strict: bool
+    ) -> tuple[_Entry, Schema]:
         kind, text, references = content
-        key = (kind, text, sources_of(subjects, references))
+        key = (kind, text, sources_of(subjects, references, subject) if references else (), strict)
         entry = self._entries.get(key)
         if entry is None:
             entry = self._entries[key] = _Entry(len(text) + sum(len(one.name) + len(one.text) for one in key[2]))
@@ -145,7 +161,7 @@ class ParsedSchemas:
             async with entry.busy:
                 if not entry.is_done():
                     try:
-                        entry.schema = await self._in_thread(entry.size, partial(_parse_whole, *key))
+                        entry.schema, entry.forms = await self._in_thread(entry.size, partial(_parse_whole, key))
                     except RegistryError as error:
                         entry.refusal = str(error)
                         del self._entries[key]  # a later request tries again: the compiler may have been killed
@@ -168,16 +184,23 @@ class ParsedSchemas:
                 raise invalid(str(error)) from None
 
 
-def _parse_whole(kind: str, text: str, sources: tuple[Source, ...]) -> Schema:
-    schema = formats.parse(kind, text, sources)
-    _ = schema.text  # a format may compute it at its first use
-    return schema
+def _parse_whole(key: _Key) -> tuple[Schema, dict[str, str]]:
+    kind, text, sources, strict = key
+    schema = formats.read(kind, text, sources, strict=strict)
+    return schema, {"text": schema.text}
 
 
-def _compare(new: Schema, old: Schema, number: int, level: Level) -> list[str]:
+def _form(schema: Schema, form: Form) -> str:
+    return schema.formatted(form) if form in ("serialized", "resolved") else str(getattr(schema, form))
+
+
+def _compare(new: Schema, old: Schema, number: int, level: Level, *, strict: bool) -> list[str]:
+    def reasons(reader: Schema, writer: Schema) -> list[str]:
+        return reader.objections_reading(writer) if strict else reader.problems_reading(writer)
+
     found = []
     if not level.startswith("FORWARD"):
-        found += [f"The new schema cannot read data of version {number}: {why}" for why in new.problems_reading(old)]
+        found += [f"The new schema cannot read data of version {number}: {why}" for why in reasons(new, old)]
     if not level.startswith("BACKWARD"):
-        found += [f"Version {number} cannot read data of the new schema: {why}" for why in old.problems_reading(new)]
+        found += [f"Version {number} cannot read data of the new schema: {why}" for why in reasons(old, new)]
     return found

@@ -2,28 +2,40 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Any, TypeVar
+from uuid import UUID
 
-import msgspec
 from msgspec.structs import replace
 
-from .calls import Call, new_subject, version_number
+from .. import __version__
+from ..transport.http_server import Response
+from .calls import Call, context_name, new_subject, version_number
 from .changes import Changes
+from .contexts import EVERY, GLOBAL, context_of, qualified, shown, split
 from .errors import Code, RegistryError
 from .formats import FORMATS
-from .lookup import Lookup
-from .records import LEVELS, MODES, Config, Version
+from .lookup import Found, Lookup, inherited, predecessors
+from .parsed_schemas import Form
+from .records import MODES, Config, Version, fields_of
 from .schema_log import SchemaLog
 from .subjects import LATEST, Subjects
 
 Handler = TypeVar("Handler", bound=Callable[..., Awaitable[object]])
 
 _ROUTES: list[tuple[str, list[str], Callable[..., Awaitable[object]]]] = []
+_FORMS: dict[tuple[str, str | None], Form] = {
+    ("PROTOBUF", "serialized"): "serialized",
+    ("AVRO", "resolved"): "resolved",
+}
 
 
 def _route(method: str, *paths: str) -> Callable[[Handler], Handler]:
-    """Serve these paths. The handler gets the call, and the part of the path for each `*`."""
+    """Serve these paths. The handler gets the call, and the part of the path for each `*`. After `subjects`, that is
+    the full name of the subject that the path means.
+    """
 
     def add(handler: Handler) -> Handler:
         _ROUTES.extend((method, path.split("/")[1:] if path != "/" else [], handler) for path in paths)
@@ -33,7 +45,7 @@ def _route(method: str, *paths: str) -> Callable[[Handler], Handler]:
 
 
 class Api:
-    """An answer of the type `bytes` is sent as it is."""
+    """An answer of the type `bytes` or `Response` is sent as it is."""
 
     def __init__(self, log: SchemaLog, lookup: Lookup, changes: Changes) -> None:
         self._log, self._lookup, self._changes = log, lookup, changes
@@ -44,37 +56,97 @@ class Api:
 
     async def answer(self, method: str, call: Call) -> object:
         """Raises RegistryError."""
-        known = False
+        method, allowed = "GET" if method == "HEAD" else method, []
         for wanted, pattern, handler in _ROUTES:
-            if len(pattern) != len(call.path):
+            if len(pattern) != len(call.path) or pattern[:1] != call.path[:1]:
                 continue
-            parts = list(zip(pattern, call.path, strict=True))
-            if all(word in ("*", part) for word, part in parts):
+            if all(word in ("*", part) for word, part in zip(pattern, call.path, strict=True)):
                 if wanted == method:
                     if call.permit and method != "GET" and handler not in _NOT_GUARDED:
                         await call.permit(None)
-                    return await handler(self, call, *(part for word, part in parts if word == "*"))
-                known = True
-        if known:
+                    parts = [part for word, part in zip(pattern, call.path, strict=True) if word == "*"]
+                    if parts and "subjects" in pattern[:2]:
+                        parts[0] = self._meant(call, parts[0])
+                    return await handler(self, call, *parts)
+                allowed += ["HEAD", "GET"] if wanted == "GET" else [wanted]
+        if not allowed:
+            raise RegistryError(Code.NO_SUCH_PATH, "HTTP 404 Not Found")
+        if method != "OPTIONS":
             raise RegistryError(Code.WRONG_METHOD, "HTTP 405 Method Not Allowed")
-        raise RegistryError(Code.NO_SUCH_PATH, "HTTP 404 Not Found")
+        methods = ", ".join([*allowed, method])
+        return Response(200, methods.encode(), "text/plain", (("Allow", methods),))
 
-    async def _shown(self, call: Call, version: Version) -> Version:
-        """Return the version with its schema in the format that the call asks for."""
-        if call.query.get("format") != "serialized" or version.schema_type != "PROTOBUF":
-            return version
-        return replace(version, schema=await self._lookup.parsed.text(self._subjects, version.content, "serialized"))
+    def _meant(self, call: Call, subject: str) -> str:
+        return self._subjects.behind_alias(self._subjects.full_name(subject, call.context or ""))
+
+    async def _text(self, call: Call, version: Version) -> str:
+        """Return the schema in the format that the call asks for."""
+        form = _FORMS.get((version.schema_type, call.query.get("format")))
+        parsed = self._lookup.parsed
+        return await parsed.text(self._subjects, version.subject, version.content, form) if form else version.schema
+
+    async def _shown(self, call: Call, version: Version, *without: str) -> dict[str, object]:
+        guid, references = version.guid.hex(), version.references
+        if call.query.get("referenceFormat") == "qualified":
+            context = context_of(version.subject)
+            references = tuple(replace(one, subject=qualified(one.subject, context)) for one in references)
+        fields = {
+            "subject": version.subject,
+            "version": version.version,
+            "id": version.id,
+            "guid": f"{guid[:8]}-{guid[8:12]}-{guid[12:16]}-{guid[16:20]}-{guid[20:]}",
+            "schemaType": version.schema_type,
+            "references": references or None,
+            "metadata": version.metadata,
+            "ruleSet": version.rule_set,
+            "schema": await self._text(call, version),
+            "deleted": version.deleted,
+        }
+        return {name: value for name, value in fields.items() if value is not None and name not in without}
+
+    async def _shown_as_found(self, call: Call, found: Found, *without: str) -> object:
+        """Confluent's registry leaves out `deleted` if it has the very text of the request."""
+        return await self._shown(call, found.version, *without, *(() if found.respelled else ("deleted",)))
+
+    # --- The registry and its contexts ---
+
+    @_route("GET", "/")
+    @_route("POST", "/")
+    async def root(self, call: Call) -> object:
+        return {}
+
+    @_route("GET", "/v1/metadata/id")
+    async def cluster(self, call: Call) -> object:
+        clusters = {"kafka-cluster": self._log.cluster_id, "schema-registry-cluster": "schema-registry"}
+        return {"scope": {"path": [], "clusters": clusters}}
+
+    @_route("GET", "/v1/metadata/version")
+    async def release(self, call: Call) -> object:
+        return {"version": __version__, "commitId": "barnabas"}
+
+    @_route("GET", "/contexts")
+    async def contexts(self, call: Call) -> object:
+        names = sorted(map(shown, {"", *map(context_of, self._subjects.by_name)}))
+        return call.page([name for name in names if name.startswith(call.query.get("contextPrefix", ""))])
+
+    @_route("DELETE", "/contexts/*")
+    async def delete_context(self, call: Call, name: str) -> object:
+        """A context has no record: it ends with its last subject."""
+        if self._subjects.within(context_name(name)):
+            raise RegistryError(Code.CONTEXT_NOT_EMPTY, f"The context '{name}' is not empty.")
+        return Response(204, b"", "text/plain")
 
     # --- Schemas ---
 
     @_route("GET", "/schemas/ids/*")
     async def schema(self, call: Call, number: str) -> object:
-        shown = msgspec.to_builtins(await self._shown(call, self._with_id(number)))
-        return {name: shown[name] for name in ("schemaType", "references", "schema") if name in shown}
+        version = self._with_id(call, number)
+        highest = {"maxId": self._subjects.highest_ids[context_of(version.subject)]} if call.flag("fetchMaxId") else {}
+        return await self._shown(call, version, "id") | highest
 
     @_route("GET", "/schemas/ids/*/schema")
     async def schema_text(self, call: Call, number: str) -> object:
-        return (await self._shown(call, self._with_id(number))).schema.encode()
+        return (await self._text(call, self._with_id(call, number))).encode()
 
     @_route("GET", "/schemas/ids/*/subjects")
     async def subjects_of_schema(self, call: Call, number: str) -> object:
@@ -84,83 +156,148 @@ class Api:
     async def versions_of_schema(self, call: Call, number: str) -> object:
         return call.page([{"subject": one.subject, "version": one.version} for one in self._uses(call, number)])
 
+    @_route("GET", "/schemas/guids/*")
+    async def schema_of_guid(self, call: Call, guid: str) -> object:
+        if not (versions := self._with_guid(guid)):
+            raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {guid} not found")
+        return await self._shown(call, versions[0], "subject", "version", "id")
+
+    @_route("GET", "/schemas/guids/*/ids")
+    async def ids_of_guid(self, call: Call, guid: str) -> object:
+        places = dict.fromkeys((shown(context_of(one.subject)), one.id) for one in self._with_guid(guid))
+        return [{"context": context, "id": number} for context, number in places]
+
     @_route("GET", "/schemas/types")
     async def types(self, call: Call) -> object:
-        return list(FORMATS)
+        return ["JSON", "PROTOBUF", "AVRO"] if self._subjects.strict else list(FORMATS)
 
     @_route("GET", "/schemas")
     async def schemas(self, call: Call) -> object:
-        newest = slice(-1 if call.flag("latestOnly") else 0, None)
-        deleted = call.flag("deleted")
-        return call.page(
-            [one for name in self._names(call) for one in self._subjects.versions(name, deleted=deleted)[newest]]
-        )
+        newest, deleted = slice(-1 if call.flag("latestOnly") else 0, None), call.flag("deleted")
+        names = self._names(call, "" if self._subjects.strict else EVERY)
+        versions = [one for name in names for one in self._subjects.versions(name, deleted=deleted)[newest]]
+        if kind := call.query.get("ruleType"):
+            versions = [one for one in versions if one.rule_set and kind in one.rule_set.types]
+        return [await self._shown(call, one) for one in call.page(versions)]
 
-    @_route("GET", "/")
-    async def root(self, call: Call) -> object:
-        return {}
+    def _with_id(self, call: Call, text: str) -> Version:
+        """Prefer the subject of the call, also in another context. Otherwise only the context of the call counts."""
+        subjects, subject = self._subjects, self._meant(call, call.query.get("subject", ""))
+        if not re.fullmatch(r"-?[0-9]{1,10}", text):
+            code = Code.NO_SUCH_PATH if subjects.strict else Code.SCHEMA_NOT_FOUND
+            raise RegistryError(code, f"Schema {text} not found")
+        number, context = int(text), context_of(subject)
+        for name in subjects.namesakes(subject) if subject else ():
+            for version in reversed(subjects.by_id.get((context_of(name), number), {}).values()):
+                if version.subject == name:
+                    return version
+        if found := subjects.with_id(number, context):
+            return found
+        for key, unreadable in subjects.unreadable.items():
+            if (context_of(key.subject or ""), unreadable.id) == (context, number):
+                subjects.require_readable(key.subject or "", key.version)
+        if not context and not subjects.strict:  # an id that only one context has needs no context
+            others = [found for other in subjects.highest_ids if (found := subjects.with_id(number, other))]
+            if len(others) == 1:
+                return others[0]
+        raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {text} not found")
 
-    def _with_id(self, number: str) -> Version:
-        digits = number.isascii() and number.isdecimal() and len(number) <= 10
-        found = self._subjects.with_id(int(number)) if digits else None
-        if found is None:
-            raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {number} not found")
-        return found
+    def _with_guid(self, text: str) -> list[Version]:
+        with suppress(ValueError):
+            versions = self._subjects.by_guid.get(UUID(text).bytes, {}).values()
+            return sorted(versions, key=lambda one: (context_of(one.subject), one.id, one.deleted))
+        return []
 
     def _uses(self, call: Call, number: str) -> list[Version]:
-        uses = self._subjects.by_id[self._with_id(number).id]
+        one = self._with_id(call, number)
+        uses = self._subjects.by_id[context_of(one.subject), one.id]
         return [version for _, version in sorted(uses.items()) if call.flag("deleted") or not version.deleted]
 
     # --- Subjects ---
 
     @_route("GET", "/subjects")
     async def subjects(self, call: Call) -> object:
-        return call.page(self._names(call))
+        return call.page(self._names(call, EVERY))
 
-    def _names(self, call: Call) -> list[str]:
-        subjects, prefix = self._subjects, call.query.get("subjectPrefix", "").removeprefix(":*:")
-        names = sorted(name for name in subjects.by_name if name.startswith(prefix))
+    def _names(self, call: Call, default: str) -> list[str]:
+        subjects, prefix = self._subjects, call.query.get("subjectPrefix", default if call.context is None else "")
+        everywhere = prefix.startswith(EVERY)
+        context, start = split(qualified(prefix.removeprefix(EVERY), call.context or ""))
+        parts = ((name, *split(name)) for name in subjects.by_name)
+        names = sorted(name for name, own, rest in parts if (everywhere or own == context) and rest.startswith(start))
         if call.flag("deletedOnly"):
             return [name for name in names if subjects.latest(name) is None]
         return names if call.flag("deleted") else [name for name in names if subjects.latest(name)]
 
     @_route("GET", "/subjects/*/versions")
     async def versions(self, call: Call, subject: str) -> object:
-        only = call.flag("deletedOnly")
+        only, negative = call.flag("deletedOnly"), call.flag("deletedAsNegative")
         deleted = only or call.flag("deleted")
         self._subjects.require(subject, deleted=deleted)
-        versions = self._subjects.versions(subject, deleted=deleted)
-        return call.page([version.version for version in versions if version.deleted or not only])
+        versions = self._subjects.versions(subject, deleted=deleted or negative)
+        if negative:
+            return call.page([-one.version if one.deleted else one.version for one in versions])
+        return call.page([one.version for one in versions if one.deleted or not only])
+
+    def _version(self, subject: str, text: str, *, deleted: bool) -> Version:
+        number, refusals = version_number(text), []
+        for name in self._subjects.namesakes(subject):
+            try:
+                return self._subjects.version(name, number, deleted=deleted)
+            except RegistryError as refusal:
+                if refusal.status != 404:
+                    raise
+                refusals.append(refusal)
+        raise refusals[0]
 
     @_route("GET", "/subjects/*/versions/*")
-    async def version(self, call: Call, subject: str, number: str) -> Version:
-        found = self._subjects.version(subject, version_number(number), deleted=call.flag("deleted"))
-        return await self._shown(call, found)
+    async def version(self, call: Call, subject: str, number: str) -> object:
+        return await self._shown(call, self._version(subject, number, deleted=call.flag("deleted")))
 
     @_route("GET", "/subjects/*/versions/*/schema")
     async def version_text(self, call: Call, subject: str, number: str) -> object:
-        return (await self.version(call, subject, number)).schema.encode()
+        return (await self._text(call, self._version(subject, number, deleted=call.flag("deleted")))).encode()
 
     @_route("GET", "/subjects/*/versions/*/referencedby")
     async def referenced_by(self, call: Call, subject: str, number: str) -> object:
-        referrers = self._subjects.referrers(self._subjects.version(subject, version_number(number), deleted=True))
-        return call.page(sorted({other.id for other in referrers if not other.deleted}))
+        referrers = self._subjects.referrers(self._version(subject, number, deleted=True))
+        return call.page(sorted({other.id for other in referrers if call.flag("deleted") or not other.deleted}))
+
+    @_route("GET", "/subjects/*/metadata")
+    async def latest_with_metadata(self, call: Call, subject: str) -> object:
+        wanted, deleted = dict(zip(call.repeated("key"), call.repeated("value"), strict=False)), call.flag("deleted")
+        self._subjects.require_readable(subject)
+        self._subjects.require(subject, deleted=deleted)
+        for version in reversed(self._subjects.versions(subject, deleted=deleted)):
+            if version.metadata and wanted.items() <= version.contract.properties.items():
+                return await self._shown(call, version)
+        raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
 
     @_route("POST", "/subjects/*/versions")
     async def register(self, call: Call, subject: str) -> object:
         subject, (candidate, number, version) = new_subject(subject), call.candidate()
-        if call.permit:
-            await call.permit(None if number else subject)  # a chosen id concerns all subjects
-        return {"id": (await self._changes.register(subject, candidate, number, version)).id}
+        if call.permit:  # a chosen id concerns all subjects
+            await call.permit(None if number else subject)
+        found = await self._changes.register(subject, candidate, number, version)
+        return await self._shown_as_found(call, found, "subject")
 
     @_route("POST", "/subjects/*")
     async def look_up(self, call: Call, subject: str) -> object:
-        (candidate, _, _), deleted = call.candidate(), call.flag("deleted")
-        self._subjects.require(subject, deleted=deleted)
-        found = await self._lookup.find(self._subjects, subject, candidate, deleted=deleted)
-        if found is None:
-            raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
-        return await self._shown(call, found)
+        subjects, lookup, candidate, deleted = self._subjects, self._lookup, call.candidate()[0], call.flag("deleted")
+        for name in subjects.namesakes(subject) if candidate.text else ():
+            with suppress(RegistryError):  # it may be valid only with the references of another context
+                if name in subjects.by_name and (
+                    found := await lookup.find(subjects, name, candidate, deleted=deleted)
+                ):
+                    return await self._shown_as_found(call, found)
+        if candidate.text and not subjects.strict:
+            subjects.require(subject, deleted=deleted)
+        if candidate.text or not subjects.strict:
+            await lookup.content(subjects, subject, candidate, deleted=True)
+            if not subjects.strict or candidate.kind != "AVRO":  # Confluent's registry checks Avro only when it is new
+                await lookup.validate(subjects, subject, candidate, strict=subjects.strict)
+        subjects.require(subject, deleted=deleted)
+        raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
 
     @_route("DELETE", "/subjects/*")
     async def delete_subject(self, call: Call, subject: str) -> object:
@@ -175,80 +312,87 @@ class Api:
 
     @_route("POST", "/compatibility/subjects/*/versions", "/compatibility/subjects/*/versions/*")
     async def compatibility(self, call: Call, subject: str, number: str = "") -> object:
-        subjects, lookup = self._subjects, self._lookup
+        subjects, lookup, only = self._subjects, self._lookup, None
         wanted = version_number(number) if number else None
-        first = wanted is None or (wanted == LATEST and subjects.latest(subject) is None)
-        earlier = None if wanted is None or first else subjects.version(subject, wanted)
-        content = await lookup.content(subjects, subject, call.candidate()[0])
-        if earlier is None:
-            problems = await lookup.problems(subjects, subject, content)
-        else:
-            problems = await lookup.parsed.problems(subjects, content, [earlier], subjects.level(subject))
+        subjects.require_readable(subject, wanted or LATEST)
+        if wanted not in (None, LATEST) and subjects.strict and subjects.latest(subject) is None:
+            raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {wanted} not found.")
+        if wanted is not None and (wanted != LATEST or subjects.latest(subject)):
+            only = subjects.version(subject, wanted)
+        try:
+            candidate = call.candidate()[0]
+            content = await lookup.content(subjects, subject, candidate)
+            await lookup.validate(subjects, subject, candidate, strict=subjects.strict)
+            contract = candidate.contract if subjects.strict else inherited(subjects, subject, candidate.contract)
+            problems = await lookup.problems(
+                subjects, subject, content, predecessors(subjects, subject, contract, only)
+            )
+        except RegistryError as refusal:
+            if not (subjects.strict and call.flag("verbose") and refusal.code == Code.INVALID_SCHEMA):
+                raise
+            problems = [str(refusal)]
         return {"is_compatible": not problems} | ({"messages": problems} if call.flag("verbose") else {})
 
     # --- Settings ---
 
+    def _scope(self, call: Call, name: str) -> str | None:
+        """Return the subject or the context whose settings a call means, or None for the whole registry."""
+        return self._subjects.full_name(name, call.context or "") or None
+
     @_route("GET", "/config", "/config/*")
-    async def config(self, call: Call, subject: str | None = None) -> Config:
-        configs = self._subjects.configs
-        if subject is not None and subject not in configs and not call.flag("defaultToGlobal"):
-            sentence = f"Subject '{subject}' does not have subject-level compatibility configured"
+    async def config(self, call: Call, name: str = "") -> object:
+        subjects, scope = self._subjects, self._scope(call, name)
+        if scope not in (None, GLOBAL) and scope not in subjects.configs and not call.flag("defaultToGlobal"):
+            sentence = f"Subject '{scope}' does not have subject-level compatibility configured"
             raise RegistryError(Code.NO_SUBJECT_CONFIG, sentence)
-        own = configs.get(subject) or configs.get(None, Config())
-        return replace(own, compatibility_level=self._subjects.level(subject))
+        config = subjects.configs.get(scope) or subjects.config(scope)
+        return _settings(replace(config, compatibility_level=subjects.level(scope)))
 
     @_route("PUT", "/config", "/config/*")
-    async def set_config(self, call: Call, subject: str | None = None) -> object:
-        given = {name: value for name, value in call.body(dict[str, Any]).items() if value is not None}
-        word, normalize = given.pop("compatibility", None), given.pop("normalize", None)
-        if unknown := [name for name, value in given.items() if value]:
-            sentence = f"This registry has no setting {unknown[0]!r}: it has compatibility and normalize."
-            raise RegistryError(Code.INVALID_LEVEL, sentence)
-        level = next((level for level in LEVELS if level == str(word).upper() and word), None)
-        if not isinstance(normalize, bool | None):
-            raise RegistryError(Code.BAD_REQUEST, "The setting normalize is neither true nor false.")
-        if level is None and (word is not None or normalize is None):
-            raise RegistryError(
-                Code.INVALID_LEVEL, f"Invalid compatibility level. Valid values are {', '.join(LEVELS)}."
-            )
-        await self._changes.configure(subject and new_subject(subject), Config(level, normalize))
-        return {
-            name: value for name, value in (("compatibility", level), ("normalize", normalize)) if value is not None
-        }
+    async def set_config(self, call: Call, name: str = "") -> object:
+        scope = self._scope(call, name)
+        fields = _settings(await self._changes.configure(scope and new_subject(scope), call.settings()))
+        return {"compatibility" if field == "compatibilityLevel" else field: value for field, value in fields.items()}
 
     @_route("DELETE", "/config", "/config/*")
-    async def delete_config(self, call: Call, subject: str | None = None) -> object:
-        if subject is not None and subject not in self._subjects.configs:
-            raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{subject}' not found.")
-        before = await self.config(call, subject)
-        await self._changes.configure(subject, None)
+    async def delete_config(self, call: Call, name: str = "") -> object:
+        scope = self._scope(call, name)
+        if scope not in (None, GLOBAL) and scope not in self._subjects.configs:
+            raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{scope}' not found.")
+        before = await self.config(call, name)
+        await self._changes.configure(scope, None)
         return before
 
     @_route("GET", "/mode", "/mode/*")
-    async def mode(self, call: Call, subject: str | None = None) -> object:
-        if subject is not None and subject not in self._subjects.modes and not call.flag("defaultToGlobal"):
-            raise RegistryError(
-                Code.NO_SUBJECT_MODE, f"Subject '{subject}' does not have subject-level mode configured"
-            )
-        return {"mode": self._subjects.mode(subject)}
+    async def mode(self, call: Call, name: str = "") -> object:
+        scope = self._scope(call, name)
+        if scope not in (None, GLOBAL) and scope not in self._subjects.modes and not call.flag("defaultToGlobal"):
+            raise RegistryError(Code.NO_SUBJECT_MODE, f"Subject '{scope}' does not have subject-level mode configured")
+        return {"mode": self._subjects.mode(scope)}
 
     @_route("PUT", "/mode", "/mode/*")
-    async def set_mode(self, call: Call, subject: str | None = None) -> object:
-        word = str(call.body(dict[str, Any]).get("mode")).upper()
+    async def set_mode(self, call: Call, name: str = "") -> object:
+        scope, word = self._scope(call, name), str(call.body(dict[str, Any]).get("mode")).upper()
         mode = next((mode for mode in MODES if mode == word), None)
         if mode is None:
             raise RegistryError(Code.INVALID_MODE, f"Invalid mode. Valid values are {', '.join(MODES)}.")
-        await self._changes.set_mode(subject and new_subject(subject), mode, force=call.flag("force"))
+        await self._changes.set_mode(scope and new_subject(scope), mode, force=call.flag("force"))
         return {"mode": mode}
 
-    @_route("DELETE", "/mode/*")
-    async def delete_mode(self, call: Call, subject: str) -> object:
-        before = self._subjects.modes.get(subject)
+    @_route("DELETE", "/mode", "/mode/*")
+    async def delete_mode(self, call: Call, name: str = "") -> object:
+        scope = self._scope(call, name)
+        before = self._subjects.modes.get(scope, "READWRITE" if scope in (None, GLOBAL) else None)
         if before is None:
-            raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{subject}' not found.")
-        await self._changes.set_mode(subject, None)
+            raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{scope}' not found.")
+        await self._changes.set_mode(scope, None)
         return {"mode": before}
 
 
-_NOT_GUARDED = (Api.look_up, Api.compatibility, Api.register)
-"""The first two only read, and the third asks for itself. Any other call but a GET needs the right to all changes."""
+def _settings(config: Config) -> dict[str, object]:
+    """Confluent's records also have their subject and their place in the topic."""
+    return {name: value for name, value in fields_of(config).items() if name not in ("subject", "offset", "ts")}
+
+
+_NOT_GUARDED = (Api.root, Api.look_up, Api.compatibility, Api.register)
+"""The first three only read, and the last asks for itself. Any other call but a GET needs the right to all changes."""

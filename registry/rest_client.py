@@ -11,6 +11,7 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import TypeVar
 from urllib.parse import quote, urlencode, urlsplit
+from uuid import UUID
 
 import msgspec
 
@@ -35,6 +36,12 @@ class StoredSchema(msgspec.Struct, rename="camel", kw_only=True):
     schema_type: Kind = "AVRO"
     references: tuple[Reference, ...] = ()
     schema: str
+    subject: str = ""  # one that has it, in the context of its references
+
+
+class _Place(msgspec.Struct):
+    context: str
+    id: int
 
 
 class Verdict(msgspec.Struct):
@@ -64,10 +71,12 @@ class RestClient:
         assert self.has_tls, "no password is sent without encryption"
         self._headers["Authorization"] = f"Basic {b64encode(login).decode()}"
 
-    def call(self, method: str, path: list[object], answer: type[Answer], body: object = None, **flags: bool) -> Answer:
+    def call(
+        self, method: str, path: list[object], answer: type[Answer], body: object = None, **flags: bool | str
+    ) -> Answer:
         """Raises Refused for an error of the registry, and BarnabasError if no registry answers."""
         target = "/".join([self._parts.path.rstrip("/"), *(quote(str(part), safe="") for part in path)])
-        query = urlencode({name: "true" for name, value in flags.items() if value})
+        query = urlencode({name: "true" if value is True else value for name, value in flags.items() if value})
         status, data = self._patiently(method, f"{target}?{query}".rstrip("?"), body)
         if status == 401:
             problem = "refuses this user or password" if "Authorization" in self._headers else "needs a login"
@@ -83,8 +92,14 @@ class RestClient:
         """Return a version of a subject. None means the latest."""
         return self.call("GET", ["subjects", subject, "versions", number or "latest"], Version, deleted=deleted)
 
-    def with_id(self, number: int) -> StoredSchema:
-        return self.call("GET", ["schemas", "ids", number], StoredSchema)
+    def with_id(self, number: int, subject: str = "") -> StoredSchema:
+        """Each context has its own ids. The registry takes the context from the subject."""
+        return self.call("GET", ["schemas", "ids", number], StoredSchema, subject=subject)
+
+    def id_of(self, guid: UUID) -> tuple[int, str] | None:
+        """Return an id of this schema with its context, or None if the registry lacks the schema."""
+        places = self.call("GET", ["schemas", "guids", guid, "ids"], list[_Place])
+        return (places[0].id, f":{places[0].context}:") if places else None
 
     def _patiently(self, method: str, target: str, body: object) -> tuple[int, bytes]:
         deadline = time.monotonic() + RESTART_PATIENCE

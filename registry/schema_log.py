@@ -46,6 +46,7 @@ class SchemaLog:
     def __init__(self, bootstrap: Bootstrap, replication: int) -> None:
         self._bootstrap, self._replication = bootstrap, replication
         self.subjects = Subjects()
+        self.cluster_id = ""  # for GET /v1/metadata/id
         self.loaded = asyncio.Event()
         self.obstacle = ""  # why the topic cannot be read or written; empty if it can
         self.unsettled = False  # the last write was not read back, and may still reach the topic
@@ -107,7 +108,7 @@ class SchemaLog:
                 await consumer.close(0)
 
     def _begin_reading(self) -> None:
-        self.subjects, self._position = Subjects(), 0
+        self.subjects, self._position = Subjects(strict=self.subjects.strict), 0
 
     def _must_read_again(self) -> bool:
         """A record also looks late if a compaction has just removed the tombstone before it."""

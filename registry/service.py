@@ -12,7 +12,7 @@ import msgspec
 from ..client.access import Bootstrap
 from ..transport.http_server import Request, Response
 from .calls import Call, Permit
-from .changes import Changes, OnChange
+from .changes import Changes, OnChange, OnObjection
 from .errors import Code, RegistryError
 from .lookup import Lookup
 from .rest import Api
@@ -45,10 +45,15 @@ class RegistryService:
         directory: Path | None,
         on_change: OnChange = lambda *change: None,
         replication: int = -1,
+        *,
+        like: str = "barnabas",
+        cluster_id: str = "",
+        on_objection: OnObjection = lambda *objection: None,
     ) -> None:
         self._log = bootstrap if isinstance(bootstrap, SchemaLog) else SchemaLog(bootstrap, replication)
+        self._log.subjects.strict, self._log.cluster_id = like == "kafka", cluster_id
         lookup = Lookup()
-        self._changes = Changes(self._log, lookup, directory, on_change)
+        self._changes = Changes(self._log, lookup, directory, on_change, on_objection)
         self._api = Api(self._log, lookup, self._changes)
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -89,13 +94,15 @@ class RegistryService:
             answer = await self._answer(request, permit)
         except RegistryError as error:
             return refusal(error.status, str(error), error.code.value)
+        if isinstance(answer, Response):
+            return answer
         return Response(200, answer if isinstance(answer, bytes) else msgspec.json.encode(answer), CONTENT_TYPE)
 
     async def _answer(self, request: Request, permit: Permit | None) -> object:
         """After a timeout a record may still be written. The next change waits until that is certain."""
         try:
             async with asyncio.timeout(CHANGE_S):
-                call = Call(request.target, request.body, permit)
+                call = Call(request.target, request.body, permit, strict=self._log.subjects.strict)
                 return await self._log.answer(lambda: self._api.answer(request.method, call))
         except TimeoutError:
             if self._log.loaded.is_set() and not self._log.unsettled:

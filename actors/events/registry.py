@@ -33,3 +33,10 @@ class SchemaDeleted(SchemaRegistered, frozen=True):
 
     def sentence(self) -> str:
         return f"version {self.version} of {self.subject} (schema {self.id}) was deleted"
+
+
+class SchemaOnlyAcceptedHere(SchemaRegistered, frozen=True):
+    """The registry has accepted a version that Confluent's registry would refuse. `like = "kafka"` refuses it too."""
+
+    def sentence(self) -> str:
+        return f"Confluent's registry would refuse version {self.version} of {self.subject} (schema {self.id})"

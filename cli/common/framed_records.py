@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from ...cluster.node.registry_libraries import need_libraries
 from ...registry.formats.schema import InvalidValue
-from ...registry.framing import Decoder, encoder
+from ...registry.framing import ID_HEADERS, Decoder, encoder
 from . import json_events
 from .output import say
 from .registry_options import registry_of
@@ -33,9 +33,10 @@ def decoding(
     def decoded_line(record: ConsumerRecord) -> bytes:
         nonlocal warned
         ids, parts = {}, {"key": record.key, "value": record.value}
+        headers = dict(record.headers)
         for name, data in parts.items():
             try:
-                if found := decoder.decode(data):
+                if found := decoder.decode(data, headers.get(ID_HEADERS[name]), f"{record.topic}-{name}"):
                     ids[name], parts[name] = found
             except InvalidValue as error:
                 warned += 1
@@ -59,11 +60,13 @@ class Framer:
         self.encoders = {name: encoder(registry, *which) for name, which in wanted.items() if which[0] is not None}
 
     def framed(self, given: json_events.ParsedRecord, number: int) -> json_events.ParsedRecord:
-        """A missing key and a tombstone stay as they are."""
+        """A missing key and a tombstone stay as they are. A header with a schema id goes, because it would win."""
         parts = {"key": given.key, "value": given.value}
         for name, encode in self.encoders.items():
             try:
                 parts[name] = None if (document := parts[name]) is None else encode(document.removeprefix(BOM_UTF8))
             except InvalidValue as error:
                 raise json_events.NoEvent(f"the {name} of line {number} does not fit its schema: {error}") from None
-        return given._replace(key=parts["key"], value=parts["value"])
+        stale = {ID_HEADERS[name] for name in self.encoders}
+        headers = [header for header in given.headers if header[0] not in stale]
+        return given._replace(key=parts["key"], value=parts["value"], headers=headers)

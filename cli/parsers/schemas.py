@@ -87,7 +87,9 @@ def register(commands: Commands) -> None:
 
 def _add_schema(parser: Parser) -> None:
     parser.add_argument("subject", type=subject_name, metavar="SUBJECT", help="for the values of a topic: TOPIC-value")
-    parser.add_argument("file", metavar="FILE", help="the schema; - is standard input")
+    parser.add_argument(
+        "file", metavar="FILE", help="the schema, or a request with it as for curl; - is standard input"
+    )
     parser.add_argument(
         "--type",
         type=str.lower,

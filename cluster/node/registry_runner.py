@@ -6,9 +6,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from ...actors.access_refusals import AccessRefusals
-from ...actors.events.registry import RegistryServing, SchemaDeleted, SchemaRegistered
+from ...actors.events.registry import RegistryServing, SchemaDeleted, SchemaOnlyAcceptedHere, SchemaRegistered
 from ...actors.kernel import Event
-from ...registry.changes import OnChange
+from ...registry.changes import OnChange, OnObjection
 from ...registry.service import MAX_BODY, RegistryService, refusal
 from ...transport.http_server import HttpServer, Request, Response
 from ..config.settings import NodeConfig
@@ -32,6 +32,10 @@ def change_events(emit: Callable[[Event], None]) -> OnChange:
         emit(kind(subject, version, schema_id, cause="a client asked for it"))
 
     return changed
+
+
+def objection_events(emit: Callable[[Event], None]) -> OnObjection:
+    return lambda subject, version, number, why: emit(SchemaOnlyAcceptedHere(subject, version, number, cause=why[:500]))
 
 
 class RegistryRunner:
@@ -82,7 +86,15 @@ class RegistryRunner:
         directory = self._formatted.config.data_of(self._node)
         replicas = min(3, len(self._formatted.config.brokers))  # even if other topics have fewer
         access, self._refusals = own_access(self._formatted), refusals
-        self._service = RegistryService(access, directory, change_events(emit), replicas)
+        self._service = RegistryService(
+            access,
+            directory,
+            change_events(emit),
+            replicas,
+            like=self._formatted.config.cluster.like,
+            cluster_id=self._formatted.cluster_id,
+            on_objection=objection_events(emit),
+        )
         self._tasks = [asyncio.create_task(self._begin(emit)), asyncio.create_task(self._keep_reporting())]
         if self._formatted.config.cluster.secure:
             from ...registry import guard

@@ -1,6 +1,8 @@
 """Confluent's REST API, call by call, with its error codes."""
 
 import json
+from hashlib import md5
+from uuid import UUID
 
 import pytest
 
@@ -21,10 +23,13 @@ def test_a_schema_is_found_by_id_by_version_and_by_its_text(rest, subject):
         "subject": subject,
         "version": 2,
         "id": two,
+        "guid": str(UUID(bytes=md5(latest["schema"].encode()).digest())),
+        "schemaType": "AVRO",
         "schema": json.loads(second),
+        "deleted": False,
     }
-    assert rest("POST", f"/subjects/{subject}", {"schema": second}) == latest
-    assert rest("GET", f"/schemas/ids/{two}") == {"schema": latest["schema"]}
+    assert rest("POST", f"/subjects/{subject}", {"schema": second}) | {"deleted": False} == latest
+    assert rest("GET", f"/schemas/ids/{two}") | {"id": two} == latest
     assert rest("GET", f"/schemas/ids/{two}/schema") == rest("GET", f"/subjects/{subject}/versions/2/schema")
     assert rest("GET", f"/schemas/ids/{one}/subjects") == [subject, f"{subject}-2"]
     assert rest("GET", f"/schemas/ids/{two}/versions") == [{"subject": subject, "version": 2}]
@@ -65,7 +70,7 @@ def test_a_schema_is_found_by_id_by_version_and_by_its_text(rest, subject):
         ("POST", "/subjects/a%0Ab/versions", {"schema": '"int"'}, 42208),
         ("POST", "/compatibility/subjects/S/versions/9", {"schema": '"int"'}, 40402),
         ("PUT", "/config/S", {"compatibility": "MOSTLY"}, 42203),
-        ("PUT", "/config/S", {"alias": "other"}, 42203),
+        ("PUT", "/config/S", {"validateFields": True}, 42203),
         ("PUT", "/config/S", {}, 42203),
         ("PUT", "/mode/S", {"mode": "QUIET"}, 42204),
         ("PUT", "/mode/S", {"mode": "IMPORT"}, 42205),
@@ -143,13 +148,13 @@ def test_the_level_of_the_registry_holds_for_subjects_without_their_own(rest, su
 
 
 def test_normalizing_finds_a_schema_whose_keys_have_another_order(rest, subject):
-    schema = json.loads(record("R", "a", doc=subject)) | {"z": 1, "y": 2}
-    turned = json.dumps(dict(reversed(schema.items())))
-    number = rest.register(subject, json.dumps(schema))
-    assert rest("POST", f"/subjects/{subject}", {"schema": turned}) == Refusal(40403)
-    assert rest("POST", f"/subjects/{subject}?normalize=True", {"schema": turned})["id"] == number
+    schema = {"type": "object", "title": subject}
+    turned = {"schemaType": "JSON", "schema": json.dumps(dict(reversed(schema.items())))}
+    number = rest.register(subject, json.dumps(schema), schemaType="JSON")
+    assert rest("POST", f"/subjects/{subject}", turned) == Refusal(40403)
+    assert rest("POST", f"/subjects/{subject}?normalize=True", turned)["id"] == number
     assert rest("PUT", f"/config/{subject}", {"normalize": True}) == {"normalize": True}
-    assert rest.register(subject, turned) == number
+    assert rest.register(subject, **turned) == number
 
 
 def test_a_deleted_schema_keeps_its_id_until_it_is_deleted_permanently(rest, subject):

@@ -5,6 +5,7 @@ import socket
 import subprocess
 import sys
 from itertools import islice
+from uuid import UUID
 
 import pytest
 from confluent_kafka.schema_registry import SchemaRegistryClient
@@ -54,6 +55,15 @@ def run(registry_cluster, tmp_path, monkeypatch, capfdbinary):
 def topic(registry_cluster, subject):
     registry_cluster.create_topic(subject, partitions=1)
     return subject
+
+
+def test_a_body_that_was_saved_for_curl_is_registered_as_that_request(run, rest, subject):
+    body = {"schema": record("R", "a"), "metadata": {"properties": {"owner": "ann"}}}
+    assert run("schema", "register", subject, "s.json", json=json.dumps(body))[0] == 0
+    stored = rest("GET", f"/subjects/{subject}/versions/1")
+    assert (stored["schemaType"], stored["metadata"]) == ("AVRO", body["metadata"])
+    code, _, said = run("schema", "check", subject, "s.json", "--type", "json", json=json.dumps(stored))
+    assert (code, "schemaType AVRO" in said) == (2, True)
 
 
 @pytest.mark.long
@@ -147,6 +157,17 @@ def test_records_that_are_not_framed_are_shown_as_they_are(run, topic, registry_
     assert ("offset 4" in unknown, "no schema with the id" in unknown, "offset 5" in broken) == (True, True, True)
 
 
+def test_a_header_with_the_schema_is_obeyed_and_not_copied(run, topic, registry_cluster, rest):
+    stored = rest("POST", f"/subjects/{topic}/versions", {"schema": '"string"'})
+    with Producer(registry_cluster.bootstrap) as producer:
+        for header in (b"\1" + UUID(stored["guid"]).bytes, b"\0" + stored["id"].to_bytes(4), b"\1" * 17, b""):
+            producer.send(topic, b"\6ink", headers=[("__value_schema_id", header)])
+    _, out, said = run("consume", topic, *ALL, "--decode", "--json")
+    assert ("no schema with the GUID" in said, "neither a GUID nor an id" in said) == (True, True)
+    run("produce", topic, "--json", "--schema", topic, given=out.splitlines()[0])
+    assert run("consume", topic, *ALL, "--decode")[1] == '"ink"\n' * 2 + "\6ink\n" * 2 + '"ink"\n'
+
+
 @pytest.mark.long
 def test_a_copied_null_does_not_become_a_tombstone(run, topic, rest):
     rest.register(topic, '["null", "int"]')
@@ -162,7 +183,7 @@ def test_a_group_does_not_skip_records_when_the_registry_fails(run, topic, rest,
     run("produce", topic, "--schema", topic, given="1\n2")
     words = ("consume", topic, "--group", topic, "--from-beginning", "--decode", "--timeout", 10)
 
-    def fail(self, number):
+    def fail(self, number, subject):
         raise BarnabasError("the registry is away")
 
     with monkeypatch.context() as patch:

@@ -117,7 +117,14 @@ def test_all_other_changes_need_the_right_to_write_the_topic_of_schemas(cluster,
     admin.create_acls(acls_for(user, "all", topic="own", prefixed=True))
     await_metadata(admin)
     schema = {"schema": record("Own", "n")}
-    for subject, status in (("own-key", 200), ("own-shop.Order", 200), ("other-value", 403), ("-value", 403)):
+    for subject, status in (
+        ("own-key", 200),
+        (":.dev:own-key", 200),
+        (":.own-:other-key", 403),
+        ("own-shop.Order", 200),
+        ("other-value", 403),
+        ("-value", 403),
+    ):
         assert call(cluster, basic(user), "POST", f"/subjects/{subject}/versions", schema)[0] == status
     assert call(cluster, basic(user), "POST", "/subjects/own-key/versions", schema | {"id": 77})[0] == 403
     changes = [(method, "/".join(["", *path])) for method, path, _ in rest._ROUTES if method not in ("GET", "POST")]

@@ -67,13 +67,13 @@ class Parser:
     """Holds each schema with the word "slow" until `go` is set."""
 
     def __init__(self):
-        self.go, self.held, self._parse = threading.Event(), [], formats.parse
+        self.go, self.held, self._parse = threading.Event(), [], formats.read
 
-    def __call__(self, kind, text, references):
+    def __call__(self, kind, text, references, **options):
         if "slow" in text:
             self.held.append(text)
             assert self.go.wait(30)
-        return self._parse(kind, text, references)
+        return self._parse(kind, text, references, **options)
 
 
 class Registry:
@@ -100,8 +100,8 @@ class Registry:
         answer = await self.call("POST", f"/subjects/{subject}/versions{query}", {"schema": schema, **more})
         return answer if isinstance(answer, Refusal) else answer["id"]
 
-    def store(self, subject, number, schema_id, schema):
-        version = Version(subject=subject, version=number, id=schema_id, schema=schema)
+    def store(self, subject, number, schema_id, schema, **more):
+        version = Version(subject=subject, version=number, id=schema_id, schema=schema, **more)
         self.topic.append(*records.encode(key_of(version), version))
         return key_of(version)
 
@@ -112,7 +112,7 @@ def registry(monkeypatch, tmp_path):
     monkeypatch.setattr(schema_log, "AsyncConsumer", made.topic.consumer)
     monkeypatch.setattr(schema_log, "AsyncProducer", lambda *arguments, **options: made.topic)
     monkeypatch.setattr(schema_log.SchemaLog, "_prepare_topic", lambda self: asyncio.sleep(0))
-    monkeypatch.setattr(formats, "parse", made.parser)
+    monkeypatch.setattr(formats, "read", made.parser)
     return made
 
 
@@ -209,7 +209,7 @@ def test_a_compaction_during_the_start_brings_no_deleted_version_back(registry):
             del registry.topic.records[0], registry.topic.records[1]
 
     async def test():
-        assert await registry.call("GET", "/schemas/ids/2") == {"schema": '"long"'}
+        assert (await registry.call("GET", "/schemas/ids/2"))["schema"] == '"long"'
 
     registry.topic.before_poll = compact_after_the_first_record
     run(registry, test)
@@ -248,6 +248,47 @@ def test_a_version_that_cannot_be_parsed_does_not_spoil_a_normalized_look_up(reg
     run(registry, test)
 
 
+def test_two_spellings_of_one_schema_that_an_earlier_release_has_stored_keep_their_ids(registry):
+    spellings = ['{"type":"string"}', '"string"']
+    for number, text in enumerate(spellings, 1):
+        registry.store("both", number, number, text)
+        registry.store(f"s{number}", 1, number, text)
+
+    async def test():
+        assert [await registry.register("both", text) for text in spellings] == [1, 2]
+        assert [await registry.register(name, text) for name in ("s1", "s2") for text in spellings] == [1, 1, 2, 2]
+        assert (await registry.call("GET", "/schemas/ids/1"))["schema"] == spellings[0]
+        assert await registry.register("new", spellings[0]) == 1
+
+    run(registry, test)
+
+
+def test_subjects_whose_contexts_had_no_effect_in_an_earlier_release_are_still_served(registry):
+    registry.store("base", 1, 1, record("Base"))
+    registry.store(":.:odd", 1, 2, '"int"')
+    registry.store(":.dev:user", 1, 3, '"Base"', references=(records.Reference("Base", "base", 1),))
+
+    async def test():
+        assert (await registry.call("GET", "/subjects/:.:odd/versions/1"))["id"] == 2
+        assert "fields" in (await registry.call("GET", "/schemas/ids/3?format=resolved"))["schema"]
+        assert await registry.call("DELETE", "/subjects/base") == Refusal(42206)
+
+    run(registry, test)
+
+
+def test_a_subject_with_an_unreadable_version_is_not_changed(registry):
+    registry.store("s", 1, 1, '"int"')
+    registry.store("s", 2, 2, "<schema/>", schema_type="XML")
+
+    async def test():
+        for call in (("GET", "/schemas/ids/2"), ("GET", "/subjects/s/versions/latest"), ("DELETE", "/subjects/s")):
+            assert await registry.call(*call) == Refusal(42205)
+        assert [await registry.register(name, '"long"') for name in ("s", "other")] == [Refusal(42205), 3]
+        assert await registry.register("s", '"int"') == 1
+
+    run(registry, test)
+
+
 def test_a_repeated_reference_counts_for_the_limit(registry):
     registry.store("base", 1, 1, record("Base"))
 
@@ -277,8 +318,8 @@ def test_a_schema_is_refused_if_it_would_be_served_too_large_to_be_sent(registry
 def test_a_parsed_schema_is_freed_with_the_last_subject_that_has_it(registry, monkeypatch, query):
     parsed = weakref.WeakValueDictionary()
 
-    def parse(*arguments):
-        return parsed.setdefault(object(), registry.parser(*arguments))
+    def parse(*arguments, **options):
+        return parsed.setdefault(object(), registry.parser(*arguments, **options))
 
     async def test():
         for subject in "ab":
@@ -289,7 +330,7 @@ def test_a_parsed_schema_is_freed_with_the_last_subject_that_has_it(registry, mo
                 assert await registry.call("DELETE", f"/subjects/{subject}{how}") == [1]
         await until(lambda: not parsed)
 
-    monkeypatch.setattr(formats, "parse", parse)
+    monkeypatch.setattr(formats, "read", parse)
     gc.disable()
     try:
         run(registry, test)

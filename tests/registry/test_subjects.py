@@ -63,6 +63,47 @@ def test_the_records_of_another_registry_are_read_and_others_are_skipped():
     assert (subjects.level("s"), subjects.highest_id) == ("BACKWARD", 3)
 
 
+def foreign(subject, number, schema_id, text='"int"', **more):
+    key = {"keytype": "SCHEMA", "subject": subject, "version": number, "magic": 1}
+    value = {"subject": subject, "version": number, "id": schema_id, "schema": text, "deleted": False, **more}
+    return json.dumps(key).encode(), json.dumps(value).encode()
+
+
+@pytest.mark.parametrize("before", [[], [records.encode(HIGHEST_ID, HighestId(1))]], ids=["foreign", "ours"])
+def test_each_context_has_its_own_ids(before):
+    subjects = replayed([*before, foreign("a", 1, 1), foreign(":.test:b", 1, 1, '"long"')])
+    assert [subjects.with_id(1, context).schema for context in ("", ":.test:")] == ['"int"', '"long"']
+    assert not subjects.overruled
+
+
+def test_a_record_is_written_back_with_all_its_fields():
+    rule = {"name": "hide", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT", "disabled": False}
+    more = {"ruleSet": {"domainRules": [rule]}, "md5": "A" * 22 + "==", "unknown": [1], "later": {"a": 1.50}}
+    key, value = foreign("s", 1, 1, **more)
+    assert json.loads(records.encode(*records.decode(key, value))[1]) == json.loads(value)
+    assert records.decode(key, value)[1].guid == bytes(16)
+    assert records.decode(*foreign("s", 1, 1, references=None, schemaType=None)) == version("s", 1, 1)
+
+
+@pytest.mark.parametrize(
+    "more", [{"schemaType": "XML"}, {"ruleSet": {"laterRules": [{}]}}, {"id": 1}], ids=["format", "rule", "id"]
+)
+def test_a_version_that_is_not_understood_is_refused_and_keeps_its_id_and_its_record(more):
+    subjects = replayed([foreign("other", 1, 1, '"long"'), foreign("s", 1, 7, **more)])
+    assert (subjects.highest_id, subjects.overruled) == (more.get("id", 7), {})
+    with pytest.raises(RegistryError, match="another registry"):
+        subjects.version("s", 1)
+    subjects.apply(Key("SCHEMA", "s", 1), None)
+    subjects.require_readable("s")
+
+
+def test_an_import_of_another_registry_replaces_versions_and_frees_the_ids_of_deleted_ones():
+    log = [foreign("gone", 1, 1, deleted=True), foreign("s", 1, 2, '"long"')]
+    log += [(b'{"keytype":"CLEAR_SUBJECT","magic":0}', b"{}"), (b'{"keytype":"MODE"}', b'{"mode":"IMPORT"}')]
+    subjects = replayed([*log, foreign("s", 1, 1, '"float"')])
+    assert (list(subjects.by_name), subjects.with_id(1).schema, subjects.overruled) == (["s"], '"float"', {})
+
+
 def test_damaged_records_are_skipped_or_read_but_never_raise():
     random, pairs = Random(1), [records.encode(*version("s", 1, 1)), records.encode(HIGHEST_ID, HighestId(3))]
     read = 0
@@ -129,7 +170,7 @@ def test_a_stored_schema_is_found_without_parsing_however_it_is_indented():
     subjects, lookup = state(version("s", 1, 5, '{"type":"int","doc":"a  b"}')), Lookup()
     lookup.parsed = None
     candidate = Candidate("AVRO", '{\n  "type": "int",\n  "doc": "a  b"\n}', (), normalize=False)
-    assert asyncio.run(lookup.find(subjects, "s", candidate)).id == 5
+    assert asyncio.run(lookup.find(subjects, "s", candidate)).version.id == 5
 
 
 def test_a_circle_in_the_topic_is_refused():
