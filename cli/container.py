@@ -82,7 +82,7 @@ def run_container(arguments: argparse.Namespace) -> int:
 def _run_registry(arguments: argparse.Namespace) -> int:
     import asyncio
 
-    from ..actors.events.registry import RegistryServing
+    from ..actors.events.registry import RegistryServing, SchemaOnlyAcceptedHere
     from ..actors.kernel import Event
     from ..cluster.container.registry_service import read_registry_alone
     from ..cluster.node.registry_alone import serve_registry
@@ -92,10 +92,12 @@ def _run_registry(arguments: argparse.Namespace) -> int:
     def emit(event: Event) -> None:
         if log is not None:
             log.event(event)
+        elif isinstance(event, SchemaOnlyAcceptedHere):  # no file has the events
+            say(f"{event.sentence()}: {event.cause}")
         if isinstance(event, RegistryServing):
             print(f"the registry serves (subjects: {event.subjects}, schemas: {event.schemas})", flush=True)
 
-    listeners, store, cross_origin, unused = read_registry_alone(os.environ)
+    listeners, store, cross_origin, like, unused = read_registry_alone(os.environ)
     need_libraries()
     log = json_log(arguments, 0)
     warn = say if log is None else log.text
@@ -106,7 +108,7 @@ def _run_registry(arguments: argparse.Namespace) -> int:
     places = ", ".join(listener.plain for listener in listeners)
     print(f"a schema registry at {places}, with the topic {store.topic} of {','.join(store.servers)}", flush=True)
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
-        runner.run(serve_registry(listeners, store, cross_origin, emit, warn))
+        runner.run(serve_registry(listeners, store, cross_origin, like, emit, warn))
     return 0
 
 

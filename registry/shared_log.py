@@ -108,6 +108,7 @@ class SharedLog(SchemaLog):
                 troubles.append(str(error))
             else:
                 self._brokers = {each.node_id: f"{each.host}:{each.port}" for each in answer.brokers}
+                self.cluster_id = answer.cluster_id or ""
                 return place, answer.topics[0]
         raise BarnabasError("; ".join(troubles))
 

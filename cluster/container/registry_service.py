@@ -6,7 +6,7 @@ with KAFKASTORE_, are harmless unless they name Java classes, or limit what a co
 
 import re
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import NamedTuple, get_args
 
 from ...actors.clients.leadership_cache import may_appear
 from ...registry.kafka_link import Login
@@ -16,11 +16,14 @@ from ...transport.changing_files import UnusableFile
 from ...transport.cross_origin import CrossOrigin
 from ...transport.endpoints import is_address
 from ..config.addresses import Endpoint
+from ..config.settings import Like
 from ..config.toml_files import ConfigError
 from .client_login import client_login
 from .container_data import locator
 from .kafka_variables import Refusals, Setting, dotted, items, whole
 from .registry_environment import FIXED, PREFIX, SERVERS, check_variable, default_listener, listener_at, variables_in
+
+LIKE = "BARNABAS_REGISTRY_LIKE"
 
 _STORE = "KAFKASTORE_"
 _NOT_FOR_CLIENTS = re.compile(r"CLASS|HANDLERS|TOPIC_CONFIG|CIPHER")
@@ -41,6 +44,7 @@ class RegistryAlone(NamedTuple):
     listeners: list[Endpoint]
     store: Store
     cross_origin: CrossOrigin | None  # None: no page of another origin may call it
+    like: str  # as in a cluster file
     harmless: list[str]  # variables without an effect
 
 
@@ -73,6 +77,9 @@ def read_registry_alone(environment: Mapping[str, str]) -> RegistryAlone:
                 store = store._replace(level=LEVELS[LEVELS.index(level.value.upper())])
     with refusals:
         cross_origin = _cross_origin(given)
+    with refusals:
+        if (like := environment.get(LIKE, "").strip() or "barnabas") not in get_args(Like):
+            raise ConfigError(f"{LIKE} is {like!r}, expected barnabas or kafka.")
     for name, setting in given.items():
         with refusals:
             if not (name in _CROSS_ORIGIN or name.startswith(_STORE)):
@@ -81,7 +88,7 @@ def read_registry_alone(environment: Mapping[str, str]) -> RegistryAlone:
                 raise ConfigError(f"{setting.source} is not supported, and may decide about access or data: remove it.")
     refusals.raise_all()
     harmless = [setting.source for name, setting in given.items() if name not in FIXED]
-    return RegistryAlone(listeners, store, cross_origin, harmless)
+    return RegistryAlone(listeners, store, cross_origin, like, harmless)
 
 
 def _servers(servers: Setting | None, protocol: str) -> tuple[str, ...]:

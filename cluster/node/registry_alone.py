@@ -13,13 +13,14 @@ from ...registry.shared_log import SharedLog, Store
 from ...transport.cross_origin import CrossOrigin, CrossOriginServer
 from ...transport.http_server import HttpServer
 from ..config.addresses import Endpoint
-from .registry_runner import REPORT_S, change_events
+from .registry_runner import REPORT_S, change_events, objection_events
 
 
 async def serve_registry(
     listeners: Sequence[Endpoint],
     store: Store,
     cross_origin: CrossOrigin | None,
+    like: str,
     emit: Callable[[Event], None],
     log: Callable[[str], None],
 ) -> None:
@@ -49,8 +50,10 @@ async def serve_registry(
     loop.set_exception_handler(failed)  # a bug ends the process
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, end)
-    with ExitStack() as stack:
-        service = stack.enter_context(closing(RegistryService(SharedLog(store, log), None, change_events(emit))))
+    service = RegistryService(
+        SharedLog(store, log), None, change_events(emit), like=like, on_objection=objection_events(emit)
+    )
+    with ExitStack() as stack, closing(service):
         beginning, said = asyncio.create_task(begin()), ""
         beginning.add_done_callback(lambda task: task.cancelled() or task.result())
         stack.callback(beginning.cancel)

@@ -13,7 +13,7 @@ from barnabas.registry.highest_id import HIGHEST_ID_FILE
 from barnabas.registry.records import Version, key_of
 from barnabas.registry.schema_log import TOPIC
 from support.real_clusters import eventually
-from support.registry import Refusal, Rest, record
+from support.registry import Refusal, Rest, record, stored
 
 CLIENTS, EACH = 8, 125
 
@@ -29,15 +29,6 @@ def restart_without_its_file(cluster):
     cluster.kill(node.id)
     (cluster.formatted.config.data_of(node) / HIGHEST_ID_FILE).unlink()
     cluster.restart(node.id)
-
-
-def stored(cluster):
-    with cluster.consumer(TOPIC) as consumer:
-        [end] = consumer.end_offsets([(TOPIC, 0)]).values()
-        found = []
-        while consumer.position(TOPIC, 0) < end:
-            found += consumer.poll(10)
-    return [records.decode(one.key, one.value) for one in found]
 
 
 @pytest.mark.long

@@ -2,7 +2,6 @@
 
 import asyncio
 import gc
-import json
 import threading
 import weakref
 from contextlib import asynccontextmanager
@@ -14,8 +13,7 @@ from barnabas.client.errors import BarnabasError
 from barnabas.registry import formats, lookup, records, schema_log, service
 from barnabas.registry.parsed_schemas import LARGE_TEXT, MAX_REFERENCES
 from barnabas.registry.records import Version, key_of
-from barnabas.transport.http_server import Request
-from support.registry import Refusal, record
+from support.registry import Calls, Refusal, record
 
 
 class Topic:
@@ -76,7 +74,7 @@ class Parser:
         return self._parse(kind, text, references, **options)
 
 
-class Registry:
+class Registry(Calls):
     def __init__(self, directory):
         self.topic, self.parser = Topic(), Parser()
         self.service = service.RegistryService("", directory)
@@ -90,15 +88,6 @@ class Registry:
         finally:
             self.parser.go.set()
             self.service.close()
-
-    async def call(self, method, path, body=None):
-        response = await self.service.handle(Request(method, path, json.dumps(body).encode()))
-        answer = json.loads(response.body)
-        return answer if response.status == 200 else Refusal(answer["error_code"])
-
-    async def register(self, subject, schema, query="", **more):
-        answer = await self.call("POST", f"/subjects/{subject}/versions{query}", {"schema": schema, **more})
-        return answer if isinstance(answer, Refusal) else answer["id"]
 
     def store(self, subject, number, schema_id, schema, **more):
         version = Version(subject=subject, version=number, id=schema_id, schema=schema, **more)

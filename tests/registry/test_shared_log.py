@@ -1,7 +1,6 @@
 """Two registries on one topic, in this process, at the Kafka port of a broker."""
 
 import asyncio
-import json
 import uuid
 from contextlib import closing
 
@@ -11,12 +10,11 @@ from barnabas import Cluster
 from barnabas.registry import records, shared_log
 from barnabas.registry.service import RegistryService
 from barnabas.registry.shared_log import SharedLog, Store
-from barnabas.transport.http_server import Request
 from support.real_clusters import eventually
-from support.registry import Refusal, record
+from support.registry import Calls, Refusal, record, stored
 
 
-class Registry:
+class Registry(Calls):
     """While `may_send` is clear, its writes are under way."""
 
     def __init__(self, store):
@@ -32,15 +30,6 @@ class Registry:
             await offer(*arguments)
 
         log._offer = held
-
-    async def call(self, method, path, body=None):
-        response = await self.service.handle(Request(method, path, json.dumps(body).encode()))
-        answer = json.loads(response.body)
-        return answer if response.status == 200 else Refusal(answer["error_code"])
-
-    async def register(self, subject, schema, **more):
-        answer = await self.call("POST", f"/subjects/{subject}/versions", {"schema": schema, **more})
-        return answer if isinstance(answer, Refusal) else answer["id"]
 
     async def late(self, own, *meanwhile):
         """Decide a change, and send it only after others were made."""
@@ -73,15 +62,6 @@ def run(store, test):
                 return await test(one, other)
 
     return asyncio.run(main())
-
-
-def stored(cluster, topic):
-    with cluster.consumer(topic) as consumer:
-        [end] = consumer.end_offsets([(topic, 0)]).values()
-        found = []
-        while consumer.position(topic, 0) < end:
-            found += consumer.poll(10)
-    return [records.decode(one.key, one.value) for one in found]
 
 
 @pytest.mark.parametrize("epochs", [1, shared_log.EPOCHS])
@@ -130,6 +110,11 @@ def test_the_level_of_the_variables_holds_until_a_client_sets_one(store):
         assert await one.register("s", '"null"') == Refusal(409)
 
     run(store._replace(level="NONE"), test)
+
+
+def test_the_registry_knows_the_id_of_its_cluster(cluster, store):
+    answer = run(store, lambda one, other: one.call("GET", "/v1/metadata/id"))
+    assert cluster.formatted.cluster_id in answer["scope"]["clusters"].values()
 
 
 def test_a_deleted_topic_is_created_again_and_no_id_is_given_again(cluster, store):

@@ -4,6 +4,10 @@ import json
 from contextlib import closing
 from http.client import HTTPConnection
 
+from barnabas.registry import records
+from barnabas.registry.schema_log import TOPIC
+from barnabas.transport.http_server import Request
+
 
 class Rest:
     """Each call returns the answer, or the `error_code` of a refusal. `message` has the sentence of the last one."""
@@ -30,6 +34,19 @@ class Rest:
         return answer if isinstance(answer, Refusal) else answer["id"]
 
 
+class Calls:
+    """The same calls for the `service` of a subclass, in this process."""
+
+    async def call(self, method, path, body=None):
+        response = await self.service.handle(Request(method, path, json.dumps(body).encode()))
+        answer = json.loads(response.body)
+        return answer if response.status == 200 else Refusal(answer["error_code"])
+
+    async def register(self, subject, schema, query="", **more):
+        answer = await self.call("POST", f"/subjects/{subject}/versions{query}", {"schema": schema, **more})
+        return answer if isinstance(answer, Refusal) else answer["id"]
+
+
 class Refusal:
     """Equal only to the refusal with the same code, and never to an id or a version."""
 
@@ -52,3 +69,12 @@ def record(name, *fields, doc=""):
         {"name": one.rstrip("="), "type": "int"} | ({"default": 0} if one.endswith("=") else {}) for one in fields
     ]
     return json.dumps({"type": "record", "name": name, "doc": doc, "fields": listed})
+
+
+def stored(cluster, topic=TOPIC):
+    with cluster.consumer(topic) as consumer:
+        [end] = consumer.end_offsets([(topic, 0)]).values()
+        found = []
+        while consumer.position(topic, 0) < end:
+            found += consumer.poll(10)
+    return [records.decode(one.key, one.value) for one in found]

@@ -43,7 +43,7 @@ def test_a_container_is_only_a_registry_without_the_settings_and_the_data_of_a_b
 
 
 def test_the_usual_variables_are_obeyed_or_named():
-    listeners, store, cross_origin, harmless = read_registry_alone(
+    listeners, store, cross_origin, _, harmless = read_registry_alone(
         variables("""
             KAFKASTORE_BOOTSTRAP_SERVERS=PLAINTEXT://a:1,PLAINTEXT_HOST://localhost:2,b:3 HOST_NAME=r DEBUG=true
             KAFKASTORE_CONNECTION_URL=zookeeper:2181 KAFKASTORE_TOPIC=schemas KAFKASTORE_TOPIC_REPLICATION_FACTOR=2
@@ -134,8 +134,9 @@ def test_a_registry_waits_for_its_broker_logs_in_with_sasl_ssl_and_needs_no_dire
         first.kill()
         first.wait()
         shutil.rmtree(first.data, ignore_errors=True)
-        start("second", **registry("right")).await_line("the registry serves (subjects: 1, schemas: 1)")
-        assert rest.register("C", record("C")) == 3
+        second = start("second", "BARNABAS_REGISTRY_LIKE=kafka", **registry("right"))
+        second.await_line("the registry serves (subjects: 1, schemas: 1)")
+        assert (rest.register("C", record("C")), rest.register("__EMPTY", '"int"')) == (3, Refusal(42208))
         broker.kill()
         assert rest("GET", "/schemas/ids/1")["schema"] == rest("GET", "/subjects/A/versions/1")["schema"]
 
