@@ -6,7 +6,8 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection, HTTPException
-from threading import Semaphore
+from itertools import takewhile
+from threading import Event, Semaphore
 
 import pytest
 
@@ -144,10 +145,10 @@ def test_a_registry_waits_for_its_broker_logs_in_with_sasl_ssl_and_needs_no_dire
 @pytest.mark.long
 def test_two_services_give_no_id_twice_while_one_is_paused_or_killed(tmp_path):
     kafka, *ports = own_ports(3)
-    given, progress = {}, Semaphore(0)
+    given, progress, over = {}, Semaphore(0), Event()
 
     def client(number):
-        for count in range(60):
+        for count in takewhile(lambda _: not over.is_set(), range(100_000)):
             doc = f"{number}-{count}"
             for port in (ports[number % 2], ports[0]):
                 try:
@@ -172,9 +173,11 @@ def test_two_services_give_no_id_twice_while_one_is_paused_or_killed(tmp_path):
         for number in (*(signal.SIGSTOP, signal.SIGCONT) * 4, signal.SIGKILL):
             await_progress(8)
             services[1].send_signal(number)
+        await_progress(8)
+        over.set()
         for done in clients:
             done.result(120)
         listed = Rest(ports[0].plain)("GET", "/schemas")
     assert not any(isinstance(answer, Refusal) for answer in given.values())
-    assert len(set(given.values())) == len(listed) == 360
+    assert len(set(given.values())) == len(listed) == len(given)
     assert {json.loads(one["schema"])["doc"]: one["id"] for one in listed} == given
