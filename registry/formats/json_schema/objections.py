@@ -25,8 +25,7 @@ _LIMITS = {
 
 def objections(reader: Parts, writer: Parts) -> list[str]:
     try:
-        found = _Comparison(reader, writer).schemas(reader.root, writer.root, "")
-        return list(found)
+        return list(_Comparison(reader, writer).schemas(reader.root, writer.root, ""))
     except (TooComplex, RecursionError):
         return [TOO_COMPLEX]
 
@@ -79,12 +78,14 @@ class _Comparison:
         if ours < theirs and old.kind != "allOf":
             yield _problem(path, "SUM_TYPE_NARROWED", "the reader has fewer alternatives than the writer")
         partners: dict[int, int] = {}  # for a branch of the reader, that of the writer
+        positions = {self._reader.texts.get(branch): index for index, branch in enumerate(new.branches)}
 
         def match(index: int, tried: set[int]) -> bool:
             """Find a partner for a branch of the writer, if need be by finding another one for an earlier branch."""
+            likely = positions.get(self._writer.texts.get(old.branches[index], ""), index)
             for step in range(ours):
                 self._budget.spend()
-                other = (index + step) % ours
+                other = (likely + step) % ours
                 if other not in tried and not self._first(new.branches[other], old.branches[index], path):
                     tried.add(other)
                     if other not in partners or match(partners[other], tried):

@@ -45,6 +45,7 @@ class Parts:
         self._draft = root.draft or 7
         self._known: dict[int, Part] = {}
         self._budget = Budget()
+        self.texts: dict[Part, str] = {}  # of the members of lists
         self.root: Json = root.given or not root  # `false` is the only node with a keyword that is not written
 
     def of(self, given: Json) -> Part:
@@ -92,8 +93,9 @@ class Parts:
         different = {dump(branch, sort=True): branch for branch in listed}
         self._budget.spend(sum(map(len, different)) // 200)
         branches = []
-        for given in different.values():
+        for text, given in different.items():
             part = self.of(given)
+            self.texts[part] = text
             branches += part.branches if is_modern and part.is_implied and "$ref" not in given else [part]
         return branches
 

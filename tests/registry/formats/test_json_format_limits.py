@@ -123,6 +123,7 @@ def test_an_alternative_finds_its_counterpart_at_another_position():
     events = [{"type": "object", "properties": fields | {"kind": {"const": number}}} for number in range(200)]
     old, new = parsed("JSON", {"oneOf": events[1:]}), parsed("JSON", {"oneOf": events})
     assert new.problems_reading(old) == []
+    assert new.objections_reading(parsed("JSON", {"oneOf": events[::-1]})) == []
     assert old.problems_reading(new)[0].startswith("the field `kind`")
 
 
