@@ -12,7 +12,7 @@ from ..client.errors import BarnabasError
 from ..registry.contexts import EVERY
 from ..registry.errors import Code
 from ..registry.formats.json_text import load
-from ..registry.records import Config, Version
+from ..registry.rest_client import Refused, StoredVersion, Verdict
 from .common.arguments import WrongUsage
 from .common.output import as_json, counted, numbers, table, wrapped
 from .common.registry_options import registry_of
@@ -25,7 +25,7 @@ _OF_BODIES = {*_SENT, "subject", "version", "id", "guid", "deleted", "ts"}
 def run_list(arguments: argparse.Namespace) -> int:
     registry = registry_of(arguments)
     if arguments.subject is None:
-        found = registry.call("GET", ["schemas"], list[Version], latestOnly=True, subjectPrefix=EVERY)
+        found = registry.call("GET", ["schemas"], list[StoredVersion], latestOnly=True, subjectPrefix=EVERY)
     else:
         known = registry.call("GET", ["subjects", arguments.subject, "versions"], list[int])
         found = [registry.version(arguments.subject, number) for number in known]
@@ -38,7 +38,7 @@ def run_list(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _facts(version: "Version") -> dict[str, object]:
+def _facts(version: StoredVersion) -> dict[str, object]:
     return {"subject": version.subject, "version": version.version, "id": version.id, "type": version.schema_type}
 
 
@@ -48,8 +48,10 @@ def run_show(arguments: argparse.Namespace) -> int:
     registry = registry_of(arguments)
     if arguments.id is None:
         version = registry.version(arguments.subject, arguments.version)
-        level = registry.call("GET", ["config", arguments.subject], Config, defaultToGlobal=True).compatibility_level
-        kind, text, references = version.content
+        level = registry.call("GET", ["config", arguments.subject], dict[str, object], defaultToGlobal=True).get(
+            "compatibilityLevel"
+        )
+        kind, text, references = version.schema_type, version.schema, version.references
         facts = _facts(version) | {"compatibility": level}
     else:
         stored = registry.with_id(arguments.id)
@@ -103,7 +105,7 @@ def run_register(arguments: argparse.Namespace) -> int:
     body, registry = _candidate(arguments), registry_of(arguments)
     path = ["subjects", arguments.subject]
     registry.call("POST", [*path, "versions"], object, body, normalize=arguments.normalize)
-    version = registry.call("POST", path, Version, body, normalize=arguments.normalize)
+    version = registry.call("POST", path, StoredVersion, body, normalize=arguments.normalize)
     if arguments.json:
         as_json(_facts(version))
     else:
@@ -113,7 +115,6 @@ def run_register(arguments: argparse.Namespace) -> int:
 
 def run_check(arguments: argparse.Namespace) -> int:
     body, registry = _candidate(arguments), registry_of(arguments)
-    from ..registry.rest_client import Verdict
 
     path = ["compatibility", "subjects", arguments.subject, "versions", *filter(None, [arguments.version])]
     verdict = registry.call("POST", path, Verdict, body, verbose=True, normalize=arguments.normalize)
@@ -128,7 +129,6 @@ def run_check(arguments: argparse.Namespace) -> int:
 
 def run_delete(arguments: argparse.Namespace) -> int:
     registry = registry_of(arguments)
-    from ..registry.rest_client import Refused
 
     path = ["subjects", arguments.subject, *(["versions", arguments.version] if arguments.version else [])]
 

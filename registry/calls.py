@@ -14,7 +14,7 @@ from .contexts import context_of
 from .contracts import Contract, Metadata, RuleSet
 from .errors import Code, RegistryError
 from .formats import FORMATS
-from .lookup import MAX_SCHEMA_BYTES, Candidate
+from .lookup import MAX_SCHEMA_BYTES, NO_CONTRACT, Candidate
 from .parsed_schemas import invalid
 from .records import LEVELS, Kind, Reference
 from .subjects import LATEST
@@ -107,10 +107,10 @@ class Call:
             raise invalid(f"its type is not one of {', '.join(FORMATS)}.")
         if max(body.id or 0, body.version or 0) > HIGHEST_NUMBER:
             raise invalid(f"its id or version is above {HIGHEST_NUMBER}.")
-        contract = Contract(
-            self._field("metadata", body.metadata, Metadata, Code.INVALID_SCHEMA),
-            self._field("ruleSet", body.rule_set, RuleSet, Code.INVALID_SCHEMA),
-        )
+        contract = NO_CONTRACT
+        if body.metadata is not None or body.rule_set is not None:
+            metadata = self._field("metadata", body.metadata, Metadata, Code.INVALID_SCHEMA)
+            contract = Contract(metadata, self._field("ruleSet", body.rule_set, RuleSet, Code.INVALID_SCHEMA))
         candidate = Candidate(
             cast("Kind", kind), body.schema or "", body.references or (), self.flag("normalize"), contract
         )

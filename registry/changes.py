@@ -256,7 +256,7 @@ class Changes:
             changes += [(Key("CONFIG", subject), None), (Key("MODE", subject), None)]
         await self._log.write(changes)
         if permanent:
-            self._lookup.forget([one for one in versions if one.guid not in subjects.by_guid])
+            self._lookup.forget([one for one in versions if not subjects.with_guid(one.guid)])
         for version in versions:
             self._on_change("deleted", subject, version.version, version.id)
 

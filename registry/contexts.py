@@ -18,7 +18,7 @@ def split(subject: str) -> tuple[str, str]:
 
 
 def context_of(subject: str) -> str:
-    return split(subject)[0]
+    return split(subject)[0] if subject.startswith(":.") else ""
 
 
 def qualified(subject: str, context: str) -> str:

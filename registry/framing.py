@@ -18,8 +18,8 @@ from ..client.errors import BarnabasError
 from . import formats
 from .contexts import context_of, qualified, split
 from .formats.schema import InvalidSchema, InvalidValue, Schema, Source
-from .records import Reference, Version
-from .rest_client import Refused, RestClient, StoredSchema
+from .records import Reference
+from .rest_client import Refused, RestClient, StoredSchema, StoredVersion
 
 _HEADER = struct.Struct(">bi")
 _GUID_HEADER = struct.Struct(">b16s")
@@ -78,11 +78,11 @@ class Decoder:
             return f"the registry has no schema with the id {number}"
 
 
-def _parsed(registry: RestClient, stored: StoredSchema | Version) -> Schema:
-    def references(of: StoredSchema | Version) -> list[Reference]:
+def _parsed(registry: RestClient, stored: StoredSchema) -> Schema:
+    def references(of: StoredSchema) -> list[Reference]:
         return [replace(one, subject=qualified(one.subject, context_of(of.subject))) for one in of.references]
 
-    needed: dict[Reference, Version] = {}
+    needed: dict[Reference, StoredVersion] = {}
     waiting = references(stored)
     for reference in waiting:
         if reference not in needed:
@@ -96,7 +96,7 @@ def _parsed(registry: RestClient, stored: StoredSchema | Version) -> Schema:
         raise InvalidSchema("its references form a circle") from None
 
 
-def _referenced(registry: RestClient, reference: Reference) -> Version:
+def _referenced(registry: RestClient, reference: Reference) -> StoredVersion:
     """A schema in a context may also refer to a subject of the default context."""
     context, name = split(reference.subject)
     try:

@@ -84,21 +84,24 @@ class Lookup:
     ) -> Found | None:
         """Try the cheapest comparison first. So a subject that has one schema in two spellings also keeps both ids."""
         kind, _, references = sent = _as_sent(subjects, subject, candidate, deleted=True)
-        newest_first = reversed(subjects.versions(subject, deleted=deleted))
-        versions = [
-            one for one in newest_first if one.schema_type == kind and contract.finds(one.contract, one.version)
-        ]
+        versions = subjects.versions(subject, deleted=deleted)[::-1]
         normalize = candidate.normalize or subjects.normalizes(subject)
 
+        def fits(one: Version) -> bool:
+            return one.schema_type == kind and contract.finds(one.contract, one.version)
+
         def having(text: str, references: Sequence[Reference]) -> Version | None:
-            return next((one for one in versions if one.schema == text and one.references == references), None)
+            for one in versions:
+                if one.schema == text and one.references == references and fits(one):
+                    return one
+            return None
 
         if not normalize and (found := having(_without_blanks(candidate), references)):
             return Found(found)  # the usual look-up of a serializer needs no parsing
         _, text, references = await self.content(subjects, subject, candidate, deleted=True)
         if found := having(text, references):
             return Found(found)
-        if not versions:
+        if not (versions := list(filter(fits, versions))):
             return None
         form: Form = "normalized" if normalize else "text"
         if kind == "AVRO":

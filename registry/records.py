@@ -36,7 +36,7 @@ Content = tuple[Kind, str, tuple[Reference, ...]]
 """The format, the text and the references of a schema. In a context, one id stands for one content and contract."""
 
 
-def guid_of(content: Content, contract: Contract) -> bytes:
+def guid_of(content: Content, contract: tuple[Metadata | None, RuleSet | None]) -> bytes:
     """Return the 16 bytes that name a schema in all contexts. Confluent's registry computes the same ones."""
     digest = md5(content[1].encode(), usedforsecurity=False)
     for reference in content[2]:
@@ -47,7 +47,9 @@ def guid_of(content: Content, contract: Contract) -> bytes:
     return digest.digest()
 
 
-class Version(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True):
+class Version(
+    msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True, forbid_unknown_fields=True
+):
     """A version of a subject."""
 
     subject: str
@@ -72,7 +74,7 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_de
 
     @property
     def guid(self) -> bytes:
-        return self.md5 or guid_of(self.content, self.contract)
+        return self.md5 or guid_of(self.content, (self.metadata, self.rule_set))
 
 
 class Unreadable(msgspec.Struct, frozen=True):
@@ -142,6 +144,7 @@ class _StoredKey(msgspec.Struct):
 
 
 _KEYS = msgspec.json.Decoder(_StoredKey)
+_VERSIONS = msgspec.json.Decoder(Version)
 _FIELDS = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _VALUES: dict[str, type[Value]] = {
     "SCHEMA": Version,
@@ -197,6 +200,12 @@ def decode(key: bytes | None, value: bytes | None) -> Change | None:
 
 def _value(keytype: str, data: bytes) -> Value:
     kind = _VALUES[keytype]
+    if kind is Version:
+        try:
+            if (usual := _VERSIONS.decode(data)).unknown is None:
+                return usual
+        except msgspec.ValidationError:
+            pass  # it has further fields, or nulls
     if kind not in (Version, Config):
         return msgspec.json.decode(data, type=kind)
     fields = {name: value for name, value in _FIELDS.decode(data).items() if value != _NULL}

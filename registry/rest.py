@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any, TypeVar
 from uuid import UUID
 
+import msgspec
 from msgspec.structs import replace
 
 from .. import __version__
@@ -15,17 +16,20 @@ from ..transport.http_server import Response
 from .calls import Call, context_name, new_subject, version_number
 from .changes import Changes
 from .contexts import EVERY, GLOBAL, context_of, qualified, shown, split
+from .contracts import Metadata, RuleSet
 from .errors import Code, RegistryError
 from .formats import FORMATS
 from .lookup import Found, Lookup, inherited, predecessors
 from .parsed_schemas import Form
-from .records import MODES, Config, Version, fields_of
+from .records import MODES, Config, Reference, Version, fields_of
 from .schema_log import SchemaLog
 from .subjects import LATEST, Subjects
 
 Handler = TypeVar("Handler", bound=Callable[..., Awaitable[object]])
 
-_ROUTES: list[tuple[str, list[str], Callable[..., Awaitable[object]]]] = []
+_ROUTES: dict[tuple[str, ...], dict[str, Callable[..., Awaitable[object]]]] = {}  # by path and method
+_STARS: dict[tuple[object, ...], list[int]] = {}  # the places of `*`, by the length of a path and its first word
+_WHOLE = re.compile(r"-?[0-9]{1,10}")
 _FORMS: dict[tuple[str, str | None], Form] = {
     ("PROTOBUF", "serialized"): "serialized",
     ("AVRO", "resolved"): "resolved",
@@ -38,10 +42,31 @@ def _route(method: str, *paths: str) -> Callable[[Handler], Handler]:
     """
 
     def add(handler: Handler) -> Handler:
-        _ROUTES.extend((method, path.split("/")[1:] if path != "/" else [], handler) for path in paths)
+        for path in paths:
+            words = tuple(filter(None, path.split("/")))
+            stars = [place for place, word in enumerate(words) if word == "*"]
+            known = _STARS.setdefault((len(words), *words[:1]), stars)
+            assert known == stars, f"{path} has a `*` at another place"
+            _ROUTES.setdefault(words, {})[method] = handler
         return handler
 
     return add
+
+
+class _Shown(msgspec.Struct, rename="camel", omit_defaults=True):
+    """A version in an answer. None leaves a field out."""
+
+    subject: str | None = None
+    version: int | None = None
+    id: int | None = None
+    guid: str = ""
+    schema_type: str = ""
+    references: tuple[Reference, ...] | None = None
+    metadata: Metadata | None = None
+    rule_set: RuleSet | None = None
+    schema: str | None = None
+    deleted: bool | None = None
+    max_id: int | None = None
 
 
 class Api:
@@ -56,25 +81,20 @@ class Api:
 
     async def answer(self, method: str, call: Call) -> object:
         """Raises RegistryError."""
-        method, allowed = "GET" if method == "HEAD" else method, []
-        for wanted, pattern, handler in _ROUTES:
-            if len(pattern) != len(call.path) or pattern[:1] != call.path[:1]:
-                continue
-            if all(word in ("*", part) for word, part in zip(pattern, call.path, strict=True)):
-                if wanted == method:
-                    if call.permit and method != "GET" and handler not in _NOT_GUARDED:
-                        await call.permit(None)
-                    parts = [part for word, part in zip(pattern, call.path, strict=True) if word == "*"]
-                    if parts and "subjects" in pattern[:2]:
-                        parts[0] = self._meant(call, parts[0])
-                    return await handler(self, call, *parts)
-                allowed += ["HEAD", "GET"] if wanted == "GET" else [wanted]
-        if not allowed:
+        words, parts = list(call.path), []
+        for place in _STARS.get((len(words), *words[:1]), ()):
+            parts.append(self._meant(call, words[place]) if words[place - 1] == "subjects" else words[place])
+            words[place] = "*"
+        if (handlers := _ROUTES.get(tuple(words))) is None:
             raise RegistryError(Code.NO_SUCH_PATH, "HTTP 404 Not Found")
-        if method != "OPTIONS":
+        if method == "OPTIONS":
+            methods = ", ".join([*(["HEAD"] if "GET" in handlers else []), *handlers, method])
+            return Response(200, methods.encode(), "text/plain", (("Allow", methods),))
+        if (handler := handlers.get("GET" if method == "HEAD" else method)) is None:
             raise RegistryError(Code.WRONG_METHOD, "HTTP 405 Method Not Allowed")
-        methods = ", ".join([*allowed, method])
-        return Response(200, methods.encode(), "text/plain", (("Allow", methods),))
+        if call.permit and method not in ("GET", "HEAD") and handler not in _NOT_GUARDED:
+            await call.permit(None)
+        return await handler(self, call, *parts)
 
     def _meant(self, call: Call, subject: str) -> str:
         return self._subjects.behind_alias(self._subjects.full_name(subject, call.context or ""))
@@ -85,28 +105,28 @@ class Api:
         parsed = self._lookup.parsed
         return await parsed.text(self._subjects, version.subject, version.content, form) if form else version.schema
 
-    async def _shown(self, call: Call, version: Version, *without: str) -> dict[str, object]:
+    async def _shown(self, call: Call, version: Version) -> _Shown:
         guid, references = version.guid.hex(), version.references
         if call.query.get("referenceFormat") == "qualified":
             context = context_of(version.subject)
             references = tuple(replace(one, subject=qualified(one.subject, context)) for one in references)
-        fields = {
-            "subject": version.subject,
-            "version": version.version,
-            "id": version.id,
-            "guid": f"{guid[:8]}-{guid[8:12]}-{guid[12:16]}-{guid[16:20]}-{guid[20:]}",
-            "schemaType": version.schema_type,
-            "references": references or None,
-            "metadata": version.metadata,
-            "ruleSet": version.rule_set,
-            "schema": await self._text(call, version),
-            "deleted": version.deleted,
-        }
-        return {name: value for name, value in fields.items() if value is not None and name not in without}
+        return _Shown(
+            version.subject,
+            version.version,
+            version.id,
+            f"{guid[:8]}-{guid[8:12]}-{guid[12:16]}-{guid[16:20]}-{guid[20:]}",
+            version.schema_type,
+            references or None,
+            version.metadata,
+            version.rule_set,
+            await self._text(call, version),
+            version.deleted,
+        )
 
-    async def _shown_as_found(self, call: Call, found: Found, *without: str) -> object:
+    async def _shown_as_found(self, call: Call, found: Found) -> _Shown:
         """Confluent's registry leaves out `deleted` if it has the very text of the request."""
-        return await self._shown(call, found.version, *without, *(() if found.respelled else ("deleted",)))
+        answer = await self._shown(call, found.version)
+        return answer if found.respelled else replace(answer, deleted=None)
 
     # --- The registry and its contexts ---
 
@@ -141,8 +161,8 @@ class Api:
     @_route("GET", "/schemas/ids/*")
     async def schema(self, call: Call, number: str) -> object:
         version = self._with_id(call, number)
-        highest = {"maxId": self._subjects.highest_ids[context_of(version.subject)]} if call.flag("fetchMaxId") else {}
-        return await self._shown(call, version, "id") | highest
+        highest = self._subjects.highest_ids[context_of(version.subject)] if call.flag("fetchMaxId") else None
+        return replace(await self._shown(call, version), id=None, max_id=highest)
 
     @_route("GET", "/schemas/ids/*/schema")
     async def schema_text(self, call: Call, number: str) -> object:
@@ -160,7 +180,7 @@ class Api:
     async def schema_of_guid(self, call: Call, guid: str) -> object:
         if not (versions := self._with_guid(guid)):
             raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {guid} not found")
-        return await self._shown(call, versions[0], "subject", "version", "id")
+        return replace(await self._shown(call, versions[0]), subject=None, version=None, id=None)
 
     @_route("GET", "/schemas/guids/*/ids")
     async def ids_of_guid(self, call: Call, guid: str) -> object:
@@ -182,8 +202,9 @@ class Api:
 
     def _with_id(self, call: Call, text: str) -> Version:
         """Prefer the subject of the call, also in another context. Otherwise only the context of the call counts."""
-        subjects, subject = self._subjects, self._meant(call, call.query.get("subject", ""))
-        if not re.fullmatch(r"-?[0-9]{1,10}", text):
+        subjects, named = self._subjects, call.query.get("subject")
+        subject = self._meant(call, named) if named else call.context or ""
+        if not _WHOLE.fullmatch(text):
             code = Code.NO_SUCH_PATH if subjects.strict else Code.SCHEMA_NOT_FOUND
             raise RegistryError(code, f"Schema {text} not found")
         number, context = int(text), context_of(subject)
@@ -204,7 +225,7 @@ class Api:
 
     def _with_guid(self, text: str) -> list[Version]:
         with suppress(ValueError):
-            versions = self._subjects.by_guid.get(UUID(text).bytes, {}).values()
+            versions = self._subjects.with_guid(UUID(text).bytes)
             return sorted(versions, key=lambda one: (context_of(one.subject), one.id, one.deleted))
         return []
 
@@ -279,12 +300,12 @@ class Api:
         if call.permit:  # a chosen id concerns all subjects
             await call.permit(None if number else subject)
         found = await self._changes.register(subject, candidate, number, version)
-        return await self._shown_as_found(call, found, "subject")
+        return replace(await self._shown_as_found(call, found), subject=None)
 
     @_route("POST", "/subjects/*")
     async def look_up(self, call: Call, subject: str) -> object:
         subjects, lookup, candidate, deleted = self._subjects, self._lookup, call.candidate()[0], call.flag("deleted")
-        for name in subjects.namesakes(subject) if candidate.text else ():
+        for name in subjects.namesakes(subject):
             with suppress(RegistryError):  # it may be valid only with the references of another context
                 if name in subjects.by_name and (
                     found := await lookup.find(subjects, name, candidate, deleted=deleted)

@@ -16,7 +16,7 @@ from uuid import UUID
 import msgspec
 
 from ..client.errors import BarnabasError
-from .records import Kind, Reference, Version
+from .records import Kind, Reference
 
 Answer = TypeVar("Answer")
 
@@ -37,6 +37,11 @@ class StoredSchema(msgspec.Struct, rename="camel", kw_only=True):
     references: tuple[Reference, ...] = ()
     schema: str
     subject: str = ""  # one that has it, in the context of its references
+
+
+class StoredVersion(StoredSchema, kw_only=True):
+    version: int
+    id: int
 
 
 class _Place(msgspec.Struct):
@@ -88,9 +93,9 @@ class RestClient:
             raise Refused(error.message, status, error.error_code)
         raise BarnabasError(f"{self.url} does not answer like a schema registry (HTTP status {status})")
 
-    def version(self, subject: str, number: int | None, *, deleted: bool = False) -> Version:
+    def version(self, subject: str, number: int | None, *, deleted: bool = False) -> StoredVersion:
         """Return a version of a subject. None means the latest."""
-        return self.call("GET", ["subjects", subject, "versions", number or "latest"], Version, deleted=deleted)
+        return self.call("GET", ["subjects", subject, "versions", number or "latest"], StoredVersion, deleted=deleted)
 
     def with_id(self, number: int, subject: str = "") -> StoredSchema:
         """Each context has its own ids. The registry takes the context from the subject."""

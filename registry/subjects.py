@@ -48,7 +48,6 @@ class Subjects:
     def __init__(self, *, strict: bool = False) -> None:
         self.by_name: dict[str, dict[int, Version]] = {}  # the versions of each subject, in ascending order
         self.by_id: dict[tuple[str, int], dict[Key, Version]] = {}  # by context and id
-        self.by_guid: dict[bytes, dict[Key, Version]] = {}
         self.unreadable: dict[Key, Unreadable] = {}
         self.configs: dict[str | None, Config] = {}
         self.modes: dict[str | None, Mode] = {}
@@ -56,6 +55,8 @@ class Subjects:
         self.strict = strict  # `like = "kafka"`: verdicts and error codes are those of Confluent's registry
         self.highest_ids = {"": 0}  # by context
         self.overruled: dict[Key, Value | None] = {}
+        self._by_guid: dict[bytes, dict[Key, Version]] = {}
+        self._unhashed: dict[Key, Version] = {}  # not yet in `_by_guid`, so that the start computes no GUID
         self._referrers: dict[tuple[str, int], dict[Key, Version]] = defaultdict(dict)  # by the name within a context
         self._reserved: dict[Key, int] = {}  # in the newest record of the highest id, for each context
 
@@ -65,7 +66,7 @@ class Subjects:
         """Apply the next record of the topic."""
         self.overruled.pop(key, None)
         if key.kind == "SCHEMA":
-            self._replace(key, value if isinstance(value, Version | Unreadable) else None)
+            self._replace(key, value if isinstance(value, (Version, Unreadable)) else None)
         elif key.kind == "NOOP":
             self._reserve(key, value.id if isinstance(value, HighestId) else 0)
         elif isinstance(value, Config):
@@ -93,7 +94,8 @@ class Subjects:
             self._count(context_of(key.subject or ""), number)
 
     def _count(self, context: str, number: int) -> None:
-        self.highest_ids[context] = max(self.highest_ids.get(context, 0), number)
+        if number > self.highest_ids.get(context, -1):
+            self.highest_ids[context] = number
 
     def _replace(self, key: Key, new: Version | Unreadable | None) -> None:
         context, old = context_of(key.subject or ""), self.by_name.get(key.subject or "", {}).get(key.version)
@@ -120,7 +122,8 @@ class Subjects:
         if not keep_place:
             _discard(self.by_name, old.subject, old.version)
         _discard(self.by_id, (context, old.id), key)
-        _discard(self.by_guid, old.guid, key)
+        if self._unhashed.pop(key, None) is None:
+            _discard(self._by_guid, old.guid, key)
         for reference in old.references:
             _discard(self._referrers, (split(reference.subject)[1], reference.version), key)
 
@@ -131,7 +134,7 @@ class Subjects:
         if not in_order:
             self.by_name[new.subject] = dict(sorted(versions.items()))
         self.by_id.setdefault((context, new.id), {})[key] = new
-        self.by_guid.setdefault(new.guid, {})[key] = new
+        self._unhashed[key] = new
         for reference in new.references:
             self._referrers[split(reference.subject)[1], reference.version][key] = new
 
@@ -206,9 +209,16 @@ class Subjects:
         versions = self.by_id.get((context, number))
         return next(iter(versions.values())) if versions else None
 
+    def with_guid(self, guid: bytes) -> list[Version]:
+        """Return the versions of all contexts with this GUID, also deleted ones."""
+        for key, version in self._unhashed.items():
+            self._by_guid.setdefault(version.guid, {})[key] = version
+        self._unhashed.clear()
+        return list(self._by_guid.get(guid, {}).values())
+
     def with_content(self, content: Content, contract: Contract, context: str) -> Version | None:
         """Return one of the versions in a context that have this schema, also a deleted one."""
-        same = self.by_guid.get(guid_of(content, contract), {}).values()
+        same = self.with_guid(guid_of(content, contract))
         wanted = content, contract, context
         return next((one for one in same if (one.content, one.contract, context_of(one.subject)) == wanted), None)
 
@@ -236,6 +246,8 @@ class Subjects:
 
     def config(self, subject: str | None) -> Config:
         """Return the settings that hold: each from the nearest scope that has it, or if strict, all from one scope."""
+        if not self.configs:
+            return _NO_CONFIG
         found = [self.configs[scope] for scope in self._scopes(subject) if scope in self.configs]
         if self.strict or len(found) < 2:
             return found[0] if found else _NO_CONFIG

@@ -127,7 +127,7 @@ def test_all_other_changes_need_the_right_to_write_the_topic_of_schemas(cluster,
     ):
         assert call(cluster, basic(user), "POST", f"/subjects/{subject}/versions", schema)[0] == status
     assert call(cluster, basic(user), "POST", "/subjects/own-key/versions", schema | {"id": 77})[0] == 403
-    changes = [(method, "/".join(["", *path])) for method, path, _ in rest._ROUTES if method not in ("GET", "POST")]
+    changes = [(one, "/" + "/".join(path)) for path, of in rest._ROUTES.items() for one in of.keys() - {"GET", "POST"}]
     assert ("DELETE", "/subjects/*") in changes
     for method, path in changes:
         assert call(cluster, basic(user), method, path.replace("*", "own-key"))[0] == 403, path
