@@ -64,7 +64,7 @@ class Call:
         self.permit = permit  # None: the client may do everything
         path, _, query = target.partition("?")
         try:
-            self.path = [unquote(part, errors="strict") for part in path.split("/") if part]
+            self.path = [unquote(part, errors="strict") if "%" in part else part for part in path.split("/") if part]
         except UnicodeDecodeError:
             raise RegistryError(Code.BAD_REQUEST, "The path is not UTF-8.") from None
         self.context: str | None = None  # None: the path names none
@@ -75,7 +75,7 @@ class Call:
         self._body, self._strict = body, strict
 
     def flag(self, name: str) -> bool:
-        return self.query.get(name, "").lower() == "true"
+        return name in self.query and self.query[name].lower() == "true"
 
     def repeated(self, name: str) -> list[str]:
         return [value for key, value in self._pairs if key == name]
@@ -144,7 +144,8 @@ class Call:
                 raise RegistryError(Code.INVALID_LEVEL, sentence)
         if not changed and not self._strict:
             raise wrong_level
-        new_subject(str(changed.get("alias")))
+        if alias := changed.get("alias"):
+            new_subject(str(alias))
         return changed | {"unknown": idle}
 
     def _field(self, name: str, value: object, kind: type[T], code: Code) -> T | None:

@@ -125,11 +125,8 @@ class Changes:
         self, subjects: Subjects, subject: str, candidate: Candidate, number: int | None, version: int
     ) -> tuple[Version, str]:
         """Return the new version, which has an id only in an import, and why only Confluent's registry refuses it."""
-        lookup, candidate, following = (
-            self._lookup,
-            _completed(subjects, subject, candidate),
-            _following(subjects, subject),
-        )
+        lookup, following = self._lookup, _following(subjects, subject)
+        candidate = _completed(subjects, subject, candidate)
         subjects.require_readable(subject)
         content = await lookup.content(subjects, subject, candidate)
         if not subjects.strict:
@@ -166,21 +163,15 @@ class Changes:
     ) -> None:
         context, name = split(new.subject)
         if context == GLOBAL or name in ("__GLOBAL", "__EMPTY"):
-            raise RegistryError(
-                Code.INVALID_SUBJECT, f"The subject '{new.subject}' is not valid: its name is reserved."
-            )
+            raise RegistryError(Code.INVALID_SUBJECT, f"The name of the subject '{new.subject}' is reserved.")
         if number == 0:
-            raise RegistryError(
-                Code.NOT_PERMITTED, f"Subject '{new.subject}' is not in import mode: leave out the id 0."
-            )
+            raise RegistryError(Code.NOT_PERMITTED, f"Subject '{new.subject}' is not in import mode: leave out the id.")
         await self._lookup.validate(subjects, new.subject, sent, strict=True)
         await self._compare(subjects, new, strict=True)
 
     async def _compare(self, subjects: Subjects, new: Version, *, strict: bool) -> None:
         subject, earlier = new.subject, predecessors(subjects, new.subject, new.contract)
-        if earlier and (
-            problems := await self._lookup.parsed.problems(subjects, subject, new.content, earlier, strict=strict)
-        ):
+        if problems := await self._lookup.parsed.problems(subjects, subject, new.content, earlier, strict=strict):
             beginning = f"Schema being registered is incompatible with an earlier schema for subject '{subject}'"
             code = Code.INCOMPATIBLE_SCHEMA if strict else Code.INCOMPATIBLE
             raise RegistryError(code, f"{beginning} ({subjects.level(subject)}). {' '.join(problems)}")
@@ -269,6 +260,7 @@ class Changes:
             config = subjects.configs.get(subject, Config())
             if changed is not None:
                 unknown = {**(config.unknown or {}), **cast("dict[str, object]", changed.get("unknown", {}))}
+                unknown = {name: value for name, value in unknown.items() if value is not None}
                 config = replace(config, **{**changed, "unknown": unknown or None})
             await self._log.write([(Key("CONFIG", subject), None if changed is None else config)])
             return config
@@ -301,7 +293,7 @@ def _completed(subjects: Subjects, subject: str, candidate: Candidate) -> Candid
     latest = None if candidate.text else subjects.latest(subject)
     if latest is None or (candidate.contract == NO_CONTRACT and not subjects.strict):
         return candidate
-    contract = inherited(subjects, subject, candidate.contract)
+    contract = candidate.contract.inheriting(latest.contract)
     return candidate._replace(
         kind=latest.schema_type, text=latest.schema, references=latest.references, contract=contract
     )

@@ -130,9 +130,10 @@ class ParsedSchemas:
         """Say why a schema is not compatible with these versions, for the newest one with which it is not. `strict`
         asks for the verdict of Confluent's registry.
         """
-        level = subjects.level(subject)
+        if (level := subjects.level(subject)) == "NONE" or not earlier:
+            return []
         ours, new = await self._parse(subjects, subject, content, strict=subjects.strict)
-        for version in reversed(earlier) if level != "NONE" else ():
+        for version in reversed(earlier):
             if version.schema_type != content[0]:
                 return [f"Version {version.version} has the type {version.schema_type}, the new schema {content[0]}."]
             theirs, old = await self._parse(subjects, subject, version.content, strict=subjects.strict)

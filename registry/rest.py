@@ -119,7 +119,7 @@ class Api:
             references or None,
             version.metadata,
             version.rule_set,
-            await self._text(call, version),
+            await self._text(call, version) if "format" in call.query else version.schema,
             version.deleted,
         )
 

@@ -64,7 +64,8 @@ class Subjects:
 
     def apply(self, key: Key, value: Value | None) -> None:
         """Apply the next record of the topic."""
-        self.overruled.pop(key, None)
+        if self.overruled:
+            self.overruled.pop(key, None)
         if key.kind == "SCHEMA":
             self._replace(key, value if isinstance(value, (Version, Unreadable)) else None)
         elif key.kind == "NOOP":
@@ -98,7 +99,8 @@ class Subjects:
             self.highest_ids[context] = number
 
     def _replace(self, key: Key, new: Version | Unreadable | None) -> None:
-        context, old = context_of(key.subject or ""), self.by_name.get(key.subject or "", {}).get(key.version)
+        subject = key.subject or ""
+        context, old = context_of(subject), self.by_name[subject].get(key.version) if subject in self.by_name else None
         if isinstance(new, Version):
             meant = self.with_id(new.id, context)
             contradicts = meant is not None and meant.content != new.content
@@ -108,7 +110,8 @@ class Subjects:
                 return
             if contradicts:
                 new = Unreadable(new.id)
-        self.unreadable.pop(key, None)
+        if self.unreadable:
+            self.unreadable.pop(key, None)
         if old is not None:
             self._remove(key, old, context, keep_place=isinstance(new, Version))
         if new is not None:

@@ -6,8 +6,6 @@ from collections.abc import Awaitable, Callable
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-import h11
-
 from .http_server import HttpConnection, HttpServer, Request, Response
 
 
@@ -47,8 +45,8 @@ class _Connection(HttpConnection):
         text, patterns = origin.decode() if origin.isascii() else "", self._server.allowed.origins
         return text if text and any(fnmatchcase(text, pattern) for pattern in patterns) else None
 
-    def _is_foreign(self, head: h11.Request) -> bool:
-        return self._allowed_origin() is None and super()._is_foreign(head)
+    def _is_foreign(self, method: bytes, headers: dict[bytes, bytes]) -> bool:
+        return self._allowed_origin() is None and super()._is_foreign(method, headers)
 
     def _respond(self, response: Response, *, last: bool) -> None:
         headers = [*response.headers, ("Vary", "Origin")]

@@ -36,6 +36,8 @@ MAX_IDLE_MS = 120_000  # between two requests; longer than clients keep a connec
 LINGER_MS = 1_000  # a close with unread bytes resets the connection, and the client would lose the last response
 READ_BYTES = 16 << 10  # at once from one client: parsing so many of the smallest chunks takes about 10 ms
 
+_PHRASES = {status.value: status.phrase.encode() for status in HTTPStatus}
+_END = h11.EndOfMessage()
 _FIXED_HOST = re.compile(rb"(?:localhost|[0-9.]+|\[[0-9a-f:.]+\])(?::[0-9]+)?")  # no foreign DNS decides about it
 
 
@@ -214,18 +216,18 @@ class HttpConnection(asyncio.BufferedProtocol):
 
     def _admit(self, head: h11.Request) -> None:
         self._head = head
-        headers = list(head.headers)
+        headers = [(name.lower(), value) for name, value in head.headers.raw_items()]  # h11 iterates slowly
         if len(head.target) + sum(len(name) + len(value) for name, value in headers) > MAX_HEAD:
             self._refuse_head()  # h11 limits only a head that is incomplete
-        elif self._is_foreign(head):
+        elif self._is_foreign(head.method, dict(headers)):
             self.refuse(403, "The request comes from a web page of another origin.")
         elif int(dict(headers).get(b"content-length", 0)) > self._server.max_body:
             self._refuse_body()
         elif self._http.they_are_waiting_for_100_continue:
             self._transport.write(self._http.send(h11.InformationalResponse(status_code=100, headers=[])))
 
-    def _is_foreign(self, head: h11.Request) -> bool:
-        return _is_from_foreign_page(head.method, dict(head.headers))
+    def _is_foreign(self, method: bytes, headers: dict[bytes, bytes]) -> bool:
+        return _is_from_foreign_page(method, headers)
 
     def _take(self, data: bytes) -> None:
         if len(self._body) + len(data) > self._server.max_body:
@@ -265,11 +267,9 @@ class HttpConnection(asyncio.BufferedProtocol):
         if last:
             headers.append(("Connection", "close"))
         send = self._http.send
-        head = send(
-            h11.Response(status_code=response.status, headers=headers, reason=HTTPStatus(response.status).phrase)
-        )
+        head = send(h11.Response(status_code=response.status, headers=headers, reason=_PHRASES[response.status]))
         wanted = self._head is None or self._head.method != b"HEAD"
-        self._transport.write(head + (send(h11.Data(response.body)) if wanted else b"") + send(h11.EndOfMessage()))
+        self._transport.write(head + (send(h11.Data(response.body)) if wanted else b"") + send(_END))
         self._last = self._http.our_state is not h11.DONE
         if self._unsent:
             self._hold(len(response.body))

@@ -83,7 +83,7 @@ def test_a_new_version_inherits_the_metadata_and_the_rules_that_it_leaves_out(re
     assert rest("POST", f"/subjects/{subject}", {"schema": second}).items() >= contract.items()
     assert rest("GET", f"/subjects/{subject}/metadata?key=owner&value=ann")["version"] == 3
     assert [one["version"] for one in rest("GET", f"/schemas?subjectPrefix={subject}&ruleType=ENCRYPT")] == [2, 3]
-    assert "ruleSet" not in rest("GET", f"/schemas/ids/{rest.register(subject, second, ruleSet={})}")
+    assert rest("POST", f"/subjects/{subject}/versions", {"ruleSet": {}}).keys() & contract == {"metadata"}
 
 
 def test_the_settings_give_defaults_and_overrides_and_groups_of_compatible_versions(rest, subject):

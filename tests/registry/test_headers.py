@@ -44,7 +44,9 @@ def serdes(kind, writer, reader, conf):
 
 
 @pytest.mark.parametrize("kind", ["avro", "json", "protobuf"])
-@pytest.mark.parametrize(("in_header", "in_context"), [(True, False), (False, True), (True, True)])
+@pytest.mark.parametrize(
+    ("in_header", "in_context"), [(True, False), (False, True), pytest.param(True, True, marks=pytest.mark.long)]
+)
 def test_a_reader_that_names_no_context_finds_the_schema(cluster, subject, kind, in_header, in_context):
     url = cluster.registry + (f"/contexts/.{subject}" if in_context else "")
     conf = {"schema.id.serializer": header_schema_id_serializer} if in_header else {}
