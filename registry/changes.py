@@ -91,11 +91,7 @@ class Changes:
                 async with self._turn() as now:
                     if _facts(now, subject, candidate) != facts:
                         continue
-                    if new.id:
-                        _check_import(subjects, new)
-                        await self._reserve(subjects, context_of(subject), new.id)
-                    else:
-                        new = replace(new, id=await self._id_of(subjects, new))
+                    new = await self._with_id(subjects, new)
                     await self._log.write([(key_of(new), new), *_superseded(subjects, new)])
                     if subjects.by_name.get(subject, {}).get(new.version) == new:  # otherwise a late record was first
                         self._on_change("registered", subject, new.version, new.id)
@@ -139,7 +135,8 @@ class Changes:
                 sent = candidate.kind, candidate.text, content[2]
                 content = sent if await lookup.respelled(subjects, subject, sent) == candidate.text else content
             contract = candidate.contract.under(NO_CONTRACT)
-            return _version(subject, version if version > 0 else following, number, content, contract), ""
+            new = _version(subject, version if version > 0 else following, number, content, contract)
+            return await lookup.as_written(subjects, new, candidate), ""
         if number:
             raise RegistryError(Code.NOT_PERMITTED, f"Subject '{subject}' is not in import mode: leave out the id.")
         if version not in (0, LATEST, following) or following > HIGHEST_NUMBER:
@@ -147,7 +144,7 @@ class Changes:
         contract = inherited(subjects, subject, candidate.contract)
         if VERSION in contract.properties or (version and subjects.strict):
             contract = contract.numbered(following)
-        new = _version(subject, following, 0, content, contract)
+        new = await lookup.as_written(subjects, _version(subject, following, 0, content, contract), candidate)
         if not subjects.strict:
             await self._compare(subjects, new, strict=False)
         try:
@@ -176,13 +173,18 @@ class Changes:
             code = Code.INCOMPATIBLE_SCHEMA if strict else Code.INCOMPATIBLE
             raise RegistryError(code, f"{beginning} ({subjects.level(subject)}). {' '.join(problems)}")
 
-    async def _id_of(self, subjects: Subjects, new: Version) -> int:
-        """Return the id that the schema has in any subject of its context, or reserve a new one. By default it is new
-        in all contexts, so a client that names no context never gets a wrong schema.
-        """
+    async def _with_id(self, subjects: Subjects, new: Version) -> Version:
+        """Give a version the id and the text that its schema has in any subject of its context, or reserve an id."""
         context = context_of(new.subject)
-        if same := subjects.with_content(new.content, new.contract, context):
-            return same.id
+        if new.id:
+            _check_import(subjects, new)
+            await self._reserve(subjects, context, new.id)
+        if same := subjects.with_id(new.id, context) if new.id else subjects.twin(new):
+            return replace(new, id=same.id, schema=same.schema, md5=same.md5)
+        return replace(new, id=new.id or await self._new_id(subjects, context))
+
+    async def _new_id(self, subjects: Subjects, context: str) -> int:
+        """By default an id is new in all contexts, so a client that names no context never gets a wrong schema."""
         counted = [context] if subjects.strict else [*self._highest_ids, *subjects.highest_ids]
         number = max(self._highest(subjects, one) for one in counted) + 1
         if number > HIGHEST_NUMBER:
@@ -310,7 +312,7 @@ def _check_import(subjects: Subjects, new: Version) -> None:
     unread = any(
         (context_of(key.subject or ""), one.id) == (context, new.id) for key, one in subjects.unreadable.items()
     )
-    if unread or (meant is not None and (meant.content, meant.contract) != (new.content, new.contract)):
+    if unread or (meant is not None and not meant.has_schema_of(new)):
         raise RegistryError(Code.NOT_PERMITTED, f"Overwrite of the schema with id {new.id} is not permitted.")
     if taken is not None and taken.id != new.id:
         sentence = f"Version {new.version} of '{new.subject}' has the id {taken.id} already."

@@ -53,7 +53,7 @@ class Lookup:
     async def content(
         self, subjects: Subjects, subject: str, candidate: Candidate, *, deleted: bool = False
     ) -> Content:
-        """Return the form in which the schema is stored. `deleted` allows references to deleted versions."""
+        """Return the form that gives the schema its GUID. `deleted` allows references to deleted versions."""
         kind, _, references = sent = _as_sent(subjects, subject, candidate, deleted=deleted)
         if candidate.normalize or subjects.normalizes(subject):
             text, references = await self.parsed.text(subjects, subject, sent, "normalized"), _in_order(references)
@@ -117,6 +117,17 @@ class Lookup:
             if _in_order(one.references) == references and await self._stored_form(subjects, one, form) == text:
                 return Found(one, respelled=True)
         return None
+
+    async def as_written(self, subjects: Subjects, new: Version, candidate: Candidate) -> Version:
+        """By default an Avro schema keeps the text of its first registration. The GUID stays that of Java's text, so
+        the other spellings find its id.
+        """
+        if new.schema_type != "AVRO" or subjects.strict or candidate.normalize or subjects.normalizes(new.subject):
+            return new
+        text = await self.parsed.text(subjects, new.subject, ("AVRO", candidate.text, new.references), "spelling")
+        if text == new.schema or len(text.encode()) > MAX_SCHEMA_BYTES:
+            return new
+        return replace(new, schema=text, md5=new.guid)
 
     async def respelled(self, subjects: Subjects, subject: str, content: Content, form: Form = "text") -> str:
         """Return the text that the other strictness stores, or nothing if it cannot read the schema."""

@@ -31,8 +31,10 @@ OTHER_COST = 2_000
 LARGE_TEXT = 32 << 10  # characters of a schema and its references
 
 T = TypeVar("T")
-Form = Literal["text", "identity", "normalized", "flaw", "objection", "serialized", "resolved"]
-"""A property of `Schema`, or a format that a request can ask for."""
+Form = Literal["text", "spelling", "identity", "normalized", "flaw", "objection", "serialized", "resolved"]
+"""A property of a schema, or a format that a request can ask for."""
+_READY: dict[str, tuple[Form, ...]] = {"AVRO": ("spelling", "flaw", "objection"), "JSON": ("flaw", "objection")}
+"""The forms that a parser has computed anyway, so that they need no further turn in a thread."""
 
 
 def sources_of(subjects: Subjects, references: Sequence[Reference], subject: str = "") -> tuple[Source, ...]:
@@ -188,7 +190,7 @@ class ParsedSchemas:
 def _parse_whole(key: _Key) -> tuple[Schema, dict[str, str]]:
     kind, text, sources, strict = key
     schema = formats.read(kind, text, sources, strict=strict)
-    return schema, {"text": schema.text}
+    return schema, {"text": schema.text} | {form: _form(schema, form) for form in _READY.get(kind, ())}
 
 
 def _form(schema: Schema, form: Form) -> str:

@@ -55,7 +55,7 @@ class Version(
     subject: str
     version: int
     id: int
-    md5: bytes | None = None  # the GUID, if Confluent's registry has encrypted a part of the metadata
+    md5: bytes | None = None  # the GUID, if the text is not in Java's spelling or Confluent has encrypted metadata
     schema_type: Kind = "AVRO"
     references: tuple[Reference, ...] = ()
     metadata: Metadata | None = None
@@ -75,6 +75,12 @@ class Version(
     @property
     def guid(self) -> bytes:
         return self.md5 or guid_of(self.content, (self.metadata, self.rule_set))
+
+    def has_schema_of(self, other: Version) -> bool:
+        """Say whether both may have one id: they differ at most in the spelling of their text."""
+        if (self.schema_type, self.references, self.contract) != (other.schema_type, other.references, other.contract):
+            return False
+        return self.schema == other.schema or (bool(self.md5 or other.md5) and self.guid == other.guid)
 
 
 class Unreadable(msgspec.Struct, frozen=True):

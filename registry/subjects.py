@@ -225,6 +225,12 @@ class Subjects:
         wanted = content, contract, context
         return next((one for one in same if (one.content, one.contract, context_of(one.subject)) == wanted), None)
 
+    def twin(self, new: Version) -> Version | None:
+        """Return a version in its context whose id a new one must get, also a deleted one."""
+        context = context_of(new.subject)
+        others = (one for one in self.with_guid(new.guid) if context_of(one.subject) == context)
+        return self.with_content(new.content, new.contract, context) or next(filter(new.has_schema_of, others), None)
+
     def referenced(self, reference: Reference, subject: str) -> Version | None:
         """Return the version that a schema of this subject means: in its own context, or else by the plain name."""
         for name in (qualified(reference.subject, context_of(subject)), reference.subject):

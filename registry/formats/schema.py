@@ -25,7 +25,7 @@ class Schema(Protocol):
 
     @property
     def text(self) -> str:
-        """The form in which the registry stores a new version. Parsing this text gives the same text again."""
+        """The form from which a new version gets its GUID. Parsing this text gives the same text again."""
 
     @property
     def identity(self) -> str:

@@ -5,7 +5,9 @@ import gc
 import threading
 import weakref
 from contextlib import asynccontextmanager
+from hashlib import md5
 from types import SimpleNamespace
+from uuid import UUID
 
 import pytest
 
@@ -248,6 +250,33 @@ def test_two_spellings_of_one_schema_that_an_earlier_release_has_stored_keep_the
         assert [await registry.register(name, text) for name in ("s1", "s2") for text in spellings] == [1, 1, 2, 2]
         assert (await registry.call("GET", "/schemas/ids/1"))["schema"] == spellings[0]
         assert await registry.register("new", spellings[0]) == 1
+
+    run(registry, test)
+
+
+def test_an_avro_schema_keeps_the_text_of_its_first_registration_and_has_one_id_in_all_spellings(registry):
+    written = '{"name":"shop.R","type":"record","fields":[{"name":"a","type":{"type":"int","doc":"kept"}}]}'
+    javas = '{"type":"record","name":"R","namespace":"shop","fields":[{"name":"a","type":"int"}]}'
+
+    async def test():
+        assert await registry.register("first", f"// a comment\n{written}") == 1
+        assert [await registry.register(name, javas) for name in ("first", "second")] == [1, 1]
+        await registry.call("PUT", "/mode/third", {"mode": "IMPORT"})
+        assert await registry.register("third", javas, id=1) == 1
+        served = [(one["schema"], UUID(one["guid"]).bytes) for one in await registry.call("GET", "/schemas")]
+        assert served == [(written, md5(javas.encode()).digest())] * 3
+
+    run(registry, test)
+
+
+@pytest.mark.parametrize("first", ['"F"', '{"type":"fixed","name":"F","size":1}'], ids=["used early", "twice"])
+def test_a_spelling_that_only_java_reads_is_not_served(registry, first):
+    fixed = '{"type":"fixed","name":"F","size":1}'
+    both = '{"type":"record","name":"R","fields":[{"name":"a","type":%s},{"name":"b","type":%s}]}'
+
+    async def test():
+        await registry.register("s", both % (first, fixed))
+        assert (await registry.call("GET", "/schemas/ids/1"))["schema"] == both % (fixed, '"F"')
 
     run(registry, test)
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Sequence
 from functools import cached_property
 
-from ..json_text import load_schemas
+from ..json_text import Json, dump, load_schemas
 from ..schema import InvalidSchema, Schema, Source
 from . import decoding, encoding, resolution
 from .parser import Parsed, parse_documents
@@ -23,9 +23,11 @@ _STRING_OR_COMMENT = re.compile(r"""("(?:[^"\\]|\\.)*+"?|/\*(?!.*?\*/).*)|//[^\n
 class AvroSchema:
     flaw = ""
 
-    def __init__(self, parsed: Parsed) -> None:
-        self.root, self._referenced, self.objection, _ = parsed
+    def __init__(self, parsed: Parsed, document: Json) -> None:
+        self.root, self._referenced, self.objection = parsed.root, parsed.referenced, parsed.objection
         self.text = print_schema(self.root, self._referenced)
+        self.spelling = self.text if parsed.is_reordered or parsed.is_repetitive else dump(document)
+        """The schema as it was written, without blanks and comments, unless only Java's library reads that."""
 
     @cached_property
     def identity(self) -> str:
@@ -55,8 +57,9 @@ class AvroSchema:
 
 def parse(text: str, references: Sequence[Source] = ()) -> AvroSchema:
     plain = [Source(name, _without_comments(other)) for name, other in references]
-    parsed = parse_documents(*load_schemas(_without_comments(text), plain))
-    schema = AvroSchema(parsed)
+    document, others = load_schemas(_without_comments(text), plain)
+    parsed = parse_documents(document, others)
+    schema = AvroSchema(parsed, document)
     # A definition that moves may lie too deep, or hide a type without a namespace.
     if parsed.is_reordered and identity_of(parse_documents(*load_schemas(schema.text, plain)).root) != schema.identity:
         raise InvalidSchema("a name means another type if each type is defined at its first use; define it there")

@@ -42,6 +42,7 @@ class Parsed(NamedTuple):
     referenced: list[Type]  # the named types that the references define
     objection: str
     is_reordered: bool  # a type is used before its definition
+    is_repetitive: bool  # the schema itself defines a type twice
 
 
 def parse_documents(document: Json, references: list[tuple[str, Json]]) -> Parsed:
@@ -50,7 +51,8 @@ def parse_documents(document: Json, references: list[tuple[str, Json]]) -> Parse
         parser.parse(other, f"the reference `{short(name)}`")
     referenced = list(parser.named.values())
     root = parser.parse(document, "the schema")
-    return Parsed(root, referenced, parser.objection, parser.is_reordered)
+    repeated = {one.name for one in parser.repeated} - {one.name for one in referenced}
+    return Parsed(root, referenced, parser.objection, parser.is_reordered, bool(repeated))
 
 
 class _Parser:
@@ -59,17 +61,17 @@ class _Parser:
         self.objection = ""
         self.is_reordered = False
         self._awaited: dict[str, tuple[Type, str]] = {}  # used and not yet defined, each with its refusal
-        self._repeated: list[Type] = []  # second definitions; checked last, when recursive types are whole
+        self.repeated: list[Type] = []  # second definitions; checked last, when recursive types are whole
         self._defaults: list[tuple[Field, str]] = []  # likewise
         self._budget, self._javas_budget = Budget(), Budget()
 
     def parse(self, document: Json, place: str) -> Type:
-        self._repeated.clear()
+        self.repeated.clear()
         self._defaults.clear()
         parsed = self._type(document, "", place)
         for _, refusal in self._awaited.values():
             raise InvalidSchema(refusal)
-        for again in self._repeated:
+        for again in self.repeated:
             if not same_definition(self.named[again.name], again):
                 raise InvalidSchema(f"{place} defines `{again.name}` a second time, but it was defined differently")
         for field, where in self._defaults:
@@ -137,7 +139,7 @@ class _Parser:
             raise InvalidSchema(f"{place} defines `{name}`, which is the name of a primitive type")
         defined = self._awaited.pop(name)[0] if name in self._awaited else Type("record", name)
         if self.named.setdefault(name, defined) is not defined:
-            self._repeated.append(defined)
+            self.repeated.append(defined)
         defined.is_error = given["type"] == "error"
         defined.kind = "record" if defined.is_error else given["type"]
         defined.doc = given["doc"] if isinstance(given.get("doc"), str) else None
