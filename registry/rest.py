@@ -217,9 +217,9 @@ class Api:
         for key, unreadable in subjects.unreadable.items():
             if (context_of(key.subject or ""), unreadable.id) == (context, number):
                 subjects.require_readable(key.subject or "", key.version)
-        if not context and not subjects.strict:  # an id that only one context has needs no context
+        if not context and not subjects.strict:  # an id with one meaning needs no context
             others = [found for other in subjects.highest_ids if (found := subjects.with_id(number, other))]
-            if len(others) == 1:
+            if others and all(map(others[0].has_schema_of, others)):
                 return others[0]
         raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {text} not found")
 

@@ -284,10 +284,15 @@ def test_a_spelling_that_only_java_reads_is_not_served(registry, first):
 def test_subjects_whose_contexts_had_no_effect_in_an_earlier_release_are_still_served(registry):
     registry.store("base", 1, 1, record("Base"))
     registry.store(":.:odd", 1, 2, '"int"')
+    for context, text in (("a", '"long"'), ("b", '"float"')):
+        registry.store(f":.{context}:same", 1, 4, '"null"')
+        registry.store(f":.{context}:different", 1, 5, text)
     registry.store(":.dev:user", 1, 3, '"Base"', references=(records.Reference("Base", "base", 1),))
 
     async def test():
         assert (await registry.call("GET", "/subjects/:.:odd/versions/1"))["id"] == 2
+        assert (await registry.call("GET", "/schemas/ids/4"))["schema"] == '"null"'
+        assert await registry.call("GET", "/schemas/ids/5") == Refusal(40403)
         assert "fields" in (await registry.call("GET", "/schemas/ids/3?format=resolved"))["schema"]
         assert await registry.call("DELETE", "/subjects/base") == Refusal(42206)
 
