@@ -25,7 +25,19 @@ from .errors import Code, RegistryError
 from .highest_id import read_highest_ids, write_highest_id
 from .lookup import MAX_SCHEMA_BYTES, NO_CONTRACT, Candidate, Found, Lookup, inherited, predecessors
 from .parsed_schemas import invalid
-from .records import Change, Config, Content, HighestId, Key, Mode, ModeSet, Version, highest_id_key, key_of
+from .records import (
+    SETTING_NAMES,
+    Change,
+    Config,
+    Content,
+    HighestId,
+    Key,
+    Mode,
+    ModeSet,
+    Version,
+    highest_id_key,
+    key_of,
+)
 from .schema_log import SchemaLog
 from .subjects import LATEST, Subjects
 
@@ -124,6 +136,7 @@ class Changes:
         lookup, following = self._lookup, _following(subjects, subject)
         candidate = _completed(subjects, subject, candidate)
         subjects.require_readable(subject)
+        subjects.require_readable_settings(subject)
         content = await lookup.content(subjects, subject, candidate)
         if not subjects.strict:
             await lookup.validate(subjects, subject, candidate, strict=False)
@@ -262,7 +275,8 @@ class Changes:
             config = subjects.configs.get(subject, Config())
             if changed is not None:
                 unknown = {**(config.unknown or {}), **cast("dict[str, object]", changed.get("unknown", {}))}
-                unknown = {name: value for name, value in unknown.items() if value is not None}
+                replaced = [SETTING_NAMES.get(field) for field in changed]
+                unknown = {name: value for name, value in unknown.items() if value is not None and name not in replaced}
                 config = replace(config, **{**changed, "unknown": unknown or None})
             await self._log.write([(Key("CONFIG", subject), None if changed is None else config)])
             return config

@@ -2,7 +2,8 @@
 
 Compaction compares keys as bytes, so the order of a key's fields never changes. The highest id has the type NOOP, which
 those registries skip. A record of theirs may have more than this registry knows. Further fields are written back with
-the record. A version that cannot be read is not served, but keeps its id and its place.
+the record. A version that cannot be read is not served, but keeps its id and its place. A setting that cannot be read
+counts as a further field, and an unknown mode as READONLY.
 """
 
 from __future__ import annotations
@@ -103,12 +104,21 @@ class Config(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     unknown: dict[str, msgspec.Raw] | None = None  # further fields of the record, which have no effect
 
     @property
+    def unreadable(self) -> list[str]:
+        """The settings to which another registry has given a value that this one does not know."""
+        return [name for name in self.unknown or () if name in SETTING_NAMES.values()]
+
+    @property
     def defaults(self) -> Contract:
         return Contract(self.default_metadata, self.default_rule_set)
 
     @property
     def overrides(self) -> Contract:
         return Contract(self.override_metadata, self.override_rule_set)
+
+
+SETTING_NAMES = dict(zip(Config.__struct_fields__[:-1], Config.__struct_encode_fields__, strict=False))
+"""The name in JSON of each setting."""
 
 
 class ModeSet(msgspec.Struct, frozen=True):
@@ -212,15 +222,25 @@ def _value(keytype: str, data: bytes) -> Value:
                 return usual
         except msgspec.ValidationError:
             pass  # it has further fields, or nulls
+    if kind is ModeSet and not _fits(data, ModeSet) and "mode" in _FIELDS.decode(data):
+        return ModeSet("READONLY")
     if kind not in (Version, Config):
         return msgspec.json.decode(data, type=kind)
     fields = {name: value for name, value in _FIELDS.decode(data).items() if value != _NULL}
-    known = kind.__struct_encode_fields__[:-1]
+    known = [name for name in kind.__struct_encode_fields__[:-1] if name in fields]
+    if kind is Config:
+        known = [name for name in known if _fits(msgspec.json.encode({name: fields[name]}), Config)]
     if unknown := {name: fields.pop(name) for name in list(fields) if name not in known}:
         fields["unknown"] = msgspec.Raw(msgspec.json.encode(unknown))
     try:
         return msgspec.json.decode(msgspec.json.encode(fields), type=kind)
     except msgspec.ValidationError:
-        if kind is Config:
-            raise
         return msgspec.json.decode(data, type=Unreadable)
+
+
+def _fits(data: bytes, kind: type[Value]) -> bool:
+    try:
+        msgspec.json.decode(data, type=kind)
+    except msgspec.ValidationError:
+        return False
+    return True

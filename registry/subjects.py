@@ -263,6 +263,14 @@ class Subjects:
         columns = zip(*map(astuple, found), strict=True)
         return Config(*(next((value for value in column if value is not None), None) for column in columns))
 
+    def require_readable_settings(self, subject: str) -> None:
+        """Raise RegistryError if a setting is unreadable: a new version might lack a rule that it demands."""
+        for scope in self._scopes(subject):
+            for name in self.configs.get(scope, _NO_CONFIG).unreadable:
+                what = f"The setting {name} of {repr(scope) if scope else 'the registry'}"
+                sentence = f"{what} was written by another registry, and this one cannot read it: set it again."
+                raise RegistryError(Code.NOT_PERMITTED, sentence)
+
     def level(self, subject: str | None) -> Level:
         return self.config(subject).compatibility_level or self.default_level
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import json
 import threading
 import weakref
 from contextlib import asynccontextmanager
@@ -308,6 +309,22 @@ def test_a_subject_with_an_unreadable_version_is_not_changed(registry):
             assert await registry.call(*call) == Refusal(42205)
         assert [await registry.register(name, '"long"') for name in ("s", "other")] == [Refusal(42205), 3]
         assert await registry.register("s", '"int"') == 1
+
+    run(registry, test)
+
+
+def test_a_setting_or_a_mode_that_cannot_be_read_stops_new_versions_until_it_is_set_again(registry):
+    settings = {"compatibilityLevel": "FULL", "overrideRuleSet": {"laterRules": [{}]}}
+    registry.topic.append(b'{"keytype":"CONFIG","subject":":.a:"}', json.dumps(settings).encode())
+    registry.topic.append(b'{"keytype":"MODE","subject":"b"}', b'{"mode":"FORWARD"}')
+
+    async def test():
+        await registry.call("PUT", "/config/:.a:", {"normalize": False})
+        assert await registry.call("GET", "/config/:.a:") == settings | {"normalize": False}
+        assert [await registry.register(name, '"int"') for name in (":.a:s", "b", "c")] == [Refusal(42205)] * 2 + [1]
+        await registry.call("PUT", "/config/:.a:", {"overrideRuleSet": {}})
+        await registry.call("PUT", "/mode/b", {"mode": "READWRITE"})
+        assert [await registry.register(name, '"int"') for name in (":.a:s", "b")] == [2, 1]
 
     run(registry, test)
 
