@@ -30,14 +30,14 @@ _SETTINGS = {
     "overrideMetadata": ("override_metadata", Metadata),
     "overrideRuleSet": ("override_rule_set", RuleSet),
 }
-_IDLE_SETTINGS = {
-    "aliasForDeks": str,
-    "compatibilityPolicy": str,
-    "validateFields": bool,
-    "validateNewSchemas": bool,
-    "validateRules": bool,
+_FIXED_SETTINGS = {
+    "aliasForDeks": "",
+    "compatibilityPolicy": "STRICT",
+    "validateFields": False,
+    "validateNewSchemas": True,
+    "validateRules": True,
 }
-"""Settings of Confluent's registry that a strict one stores and serves. They have no effect."""
+"""Settings of Confluent's registry that a strict one stores and serves, each with the only value that it obeys."""
 
 Permit = Callable[[str | None], Awaitable[None]]
 """Raises RegistryError unless the client may add a version to this subject. None: unless it may change everything."""
@@ -121,7 +121,7 @@ class Call:
         if len(self._body) > MAX_SCHEMA_BYTES:
             raise RegistryError(Code.INVALID_LEVEL, f"The settings have more than {MAX_SCHEMA_BYTES} bytes.")
         changed: dict[str, object] = {}
-        idle: dict[str, object] = {}
+        fixed: dict[str, object] = {}
         wrong_level = RegistryError(
             Code.INVALID_LEVEL, f"Invalid compatibility level. Valid values are {', '.join(LEVELS)}."
         )
@@ -137,8 +137,12 @@ class Call:
                 changed[field] = self._field(
                     name, value, kind, Code.BAD_REQUEST if kind is bool else Code.INVALID_LEVEL
                 )
-            elif name in _IDLE_SETTINGS and self._strict:
-                idle[name] = self._field(name, value, _IDLE_SETTINGS[name], Code.BAD_REQUEST)
+            elif name in _FIXED_SETTINGS and self._strict:
+                only = _FIXED_SETTINGS[name]
+                fixed[name] = self._field(name, value, type(only), Code.BAD_REQUEST)
+                if fixed[name] not in (only, None):
+                    sentence = f"This registry has the setting {name} only as {msgspec.json.encode(only).decode()}."
+                    raise RegistryError(Code.INVALID_LEVEL, sentence)
             elif value and not self._strict:
                 sentence = f"This registry has no setting {name!r:.100}: it has compatibility, {', '.join(_SETTINGS)}."
                 raise RegistryError(Code.INVALID_LEVEL, sentence)
@@ -146,7 +150,7 @@ class Call:
             raise wrong_level
         if alias := changed.get("alias"):
             new_subject(str(alias))
-        return changed | {"unknown": idle}
+        return changed | {"unknown": fixed}
 
     def _field(self, name: str, value: object, kind: type[T], code: Code) -> T | None:
         if value is None:
