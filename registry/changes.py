@@ -103,6 +103,7 @@ class Changes:
                 async with self._turn() as now:
                     if _facts(now, subject, candidate) != facts:
                         continue
+                    _check_no_shadow(subjects, new)
                     new = await self._with_id(subjects, new)
                     await self._log.write([(key_of(new), new), *_superseded(subjects, new)])
                     if subjects.by_name.get(subject, {}).get(new.version) == new:  # otherwise a late record was first
@@ -318,6 +319,21 @@ def _completed(subjects: Subjects, subject: str, candidate: Candidate) -> Candid
 def _following(subjects: Subjects, subject: str) -> int:
     latest = subjects.latest(subject, deleted=True)
     return 1 if latest is None else latest.version + 1
+
+
+def _check_no_shadow(subjects: Subjects, new: Version) -> None:
+    """Refuse a version that readers of a stored one would get in its place, by a GUID or by a reference."""
+    for other in subjects.with_guid(new.guid):
+        if other.contract != new.contract:  # a GUID covers the strings of a contract, but not their places
+            sentence = f"Version {other.version} of '{other.subject}' has this GUID with other metadata or rules."
+            raise RegistryError(Code.NOT_PERMITTED, sentence)
+    context, name = split(new.subject)
+    if context and (plain := subjects.by_name.get(name, {}).get(new.version)):
+        for other in subjects.referrers(plain):
+            if context_of(other.subject) == context and any(to.subject == name for to in other.references):
+                user = f"version {other.version} of '{other.subject}'"
+                sentence = f"Version {new.version} of '{new.subject}' would replace '{name}' as a reference of {user}."
+                raise RegistryError(Code.NOT_PERMITTED, sentence)
 
 
 def _check_import(subjects: Subjects, new: Version) -> None:

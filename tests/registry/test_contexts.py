@@ -46,6 +46,19 @@ def test_a_reference_leads_into_the_context_of_its_schema(rest, subject):
     assert rest("DELETE", f"/subjects/{subject}") == [1]
 
 
+def test_a_new_subject_does_not_change_what_a_stored_reference_means(rest, subject):
+    rest.register(subject, record("Base", "outside"))
+    rest.register(f":.{subject}:user", '"Base"', references=[{"name": "Base", "subject": subject, "version": 1}])
+    assert rest.register(f":.{subject}:{subject}", record("Base", "inside")) == Refusal(42205)
+    assert isinstance(rest.register(f":.{subject}-2:{subject}", record("Base", "inside")), int)
+
+
+def test_a_guid_with_rules_is_not_given_to_a_version_without_them(rest, subject):
+    schema, strings = record("R", doc=subject), {"hideTRANSFORM": "WRITEREADENCRYPTPII"}
+    rest.register(f":.{subject}:s", schema, ruleSet={"domainRules": [HIDE]})
+    assert rest.register(subject, schema, metadata={"properties": strings}) == Refusal(42205)
+
+
 def test_the_file_has_the_highest_id_of_each_context(tmp_path):
     for number, context in ((3, ""), (1, ":.a b:"), (4, "")):
         write_highest_id(tmp_path, number, context)
