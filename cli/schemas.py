@@ -86,8 +86,10 @@ def _saved_body(text: str) -> dict[str, object] | None:
     """Return the request if the file is one that was saved for curl, or an answer. No schema looks like that."""
     with suppress(ValueError):
         document = load(text, ValueError, "the schema")
-        if isinstance(document, dict) and isinstance(document.get("schema"), str) and document.keys() <= _OF_BODIES:
-            return {name: value for name, value in document.items() if name in _SENT}
+        if isinstance(document, dict) and document.keys() <= _OF_BODIES:
+            body = {name: value for name, value in document.items() if name in _SENT}
+            if isinstance(body.get("schema"), str) or body.keys() & {"metadata", "ruleSet"}:
+                return body
     return None
 
 
@@ -104,8 +106,11 @@ def _format_of(file: Path, text: str) -> str:
 def run_register(arguments: argparse.Namespace) -> int:
     body, registry = _candidate(arguments), registry_of(arguments)
     path = ["subjects", arguments.subject]
-    registry.call("POST", [*path, "versions"], object, body, normalize=arguments.normalize)
-    version = registry.call("POST", path, StoredVersion, body, normalize=arguments.normalize)
+    answer = registry.call("POST", [*path, "versions"], dict[str, object], body, normalize=arguments.normalize)
+    if isinstance(number := answer.get("version"), int):
+        version = registry.version(arguments.subject, number)
+    else:  # an older registry answers only the id
+        version = registry.call("POST", path, StoredVersion, body, normalize=arguments.normalize)
     if arguments.json:
         as_json(_facts(version))
     else:

@@ -66,6 +66,15 @@ def test_a_body_that_was_saved_for_curl_is_registered_as_that_request(run, rest,
     assert (code, "schemaType AVRO" in said) == (2, True)
 
 
+def test_register_names_the_version_that_only_new_metadata_has_made(run, rest, subject):
+    rest.register(subject, '"int"')
+    rest("PUT", f"/config/{subject}", {"defaultMetadata": {"properties": {"owner": "ann"}}})
+    assert "is version 2 of" in run("schema", "register", subject, "s.avsc", avsc='"int"')[1]
+    assert (
+        "is version 3 of" in run("schema", "register", subject, "s.json", json='{"metadata": {"sensitive": ["a"]}}')[1]
+    )
+
+
 @pytest.mark.long
 def test_the_life_of_a_subject(run, subject):
     subject += "/a b"
