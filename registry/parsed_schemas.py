@@ -168,6 +168,9 @@ class ParsedSchemas:
                     except RegistryError as error:
                         entry.refusal = str(error)
                         del self._entries[key]  # a later request tries again: the compiler may have been killed
+                    if entry.forms and kind != "PROTOBUF":  # the stored text is the same JSON, and is compared next
+                        stored = entry.forms.get("spelling", entry.forms["text"])
+                        self._entries.setdefault((kind, stored, key[2], strict), entry)
         if entry.schema is None:
             raise RegistryError(Code.INVALID_SCHEMA, entry.refusal)
         if key not in self._cache:

@@ -270,6 +270,16 @@ def test_an_avro_schema_keeps_the_text_of_its_first_registration_and_has_one_id_
     run(registry, test)
 
 
+def test_each_version_is_parsed_once(registry):
+    registry.parser.go.set()
+
+    async def test():
+        numbers = [await registry.register("s", record("R", *fields, doc="slow")) for fields in ("ab", "a", "")]
+        assert (numbers, len(registry.parser.held)) == ([1, 2, 3], 3)
+
+    run(registry, test)
+
+
 @pytest.mark.parametrize("first", ['"F"', '{"type":"fixed","name":"F","size":1}'], ids=["used early", "twice"])
 def test_a_spelling_that_only_java_reads_is_not_served(registry, first):
     fixed = '{"type":"fixed","name":"F","size":1}'
