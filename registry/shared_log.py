@@ -67,7 +67,7 @@ class SharedLog(SchemaLog):
         self._store, self._say = store, say
         self._reading, self._writing, self._asking = (KafkaLink(store.login) for _ in range(3))
         self._brokers: dict[int, str] = {}
-        self._leader, self._topic_id = "", b""
+        self._leader, self._leader_epoch, self._topic_id = "", -1, b""
         self._create_at = float("inf")  # even with fewer brokers
         self._following = False  # the last fetch has succeeded
         self._decided_at = (self.subjects, 0)  # the reading and the offset on which the next write was decided
@@ -117,9 +117,12 @@ class SharedLog(SchemaLog):
         self._create_at = min(self._create_at, monotonic() + BROKERS_S)
         if replicas < min(self._replication, len(self._store.servers)) and monotonic() < self._create_at:
             raise BarnabasError(f"more brokers may start, and get replicas of the new topic {name}")
-        configs = [CreatableTopicConfig(*config) for config in CONFIGS.items()]
-        request = CreateTopicsRequest([CreatableTopic(name, 1, replicas, configs=configs)], WAIT_MS)
-        [result] = (await self._reading.ask(place, request)).topics
+        for unknown in ("", "durability"):  # Apache Kafka refuses this config
+            configs = [CreatableTopicConfig(key, value) for key, value in CONFIGS.items() if key != unknown]
+            request = CreateTopicsRequest([CreatableTopic(name, 1, replicas, configs=configs)], WAIT_MS)
+            [result] = (await self._reading.ask(place, request)).topics
+            if result.error_code != ErrorCode.INVALID_CONFIG:
+                break
         if result.error_code != ErrorCode.TOPIC_ALREADY_EXISTS:
             self._check("created", result.error_code, result.error_message)
             if replicas < self._replication:
@@ -127,10 +130,10 @@ class SharedLog(SchemaLog):
 
     def _find_leader(self, topic: MetadataResponseTopic) -> None:
         self._check("found", topic.error_code)
-        leaders = (self._brokers.get(each.leader_id) for each in topic.partitions if each.partition_index == 0)
-        if (leader := next(leaders, None)) is None:
+        first = next((each for each in topic.partitions if each.partition_index == 0), None)
+        if first is None or first.leader_id not in self._brokers:
             raise BarnabasError(f"the topic {self._store.topic} has no leader")
-        self._leader = leader
+        self._leader, self._leader_epoch = self._brokers[first.leader_id], first.leader_epoch
 
     def _check(self, done: str, number: int, reason: str | None = None) -> None:
         """Raise BarnabasError for an error code."""
@@ -177,7 +180,8 @@ class SharedLog(SchemaLog):
         return int(found.offset)
 
     async def _fetch(self) -> None:
-        partition = FetchPartition(fetch_offset=self._position, partition_max_bytes=FETCH_BYTES)
+        """Name the leader's epoch. Otherwise a broker of Apache Kafka goes on answering as a follower (KIP-392)."""
+        partition = FetchPartition(0, self._leader_epoch, self._position, partition_max_bytes=FETCH_BYTES)
         topics = [FetchTopic(topic_id=self._topic_id, partitions=[partition])]
         answer = await self._reading.ask(self._leader, FetchRequest(max_wait_ms=WAIT_MS, min_bytes=1, topics=topics))
         self._check("read", answer.error_code)
@@ -186,7 +190,8 @@ class SharedLog(SchemaLog):
             try:
                 self._take(memoryview(found.records or b""))
             except InvalidBatch as error:
-                raise BarnabasError(f"the topic {self._store.topic} cannot be read: {error}") from None
+                if self._position == partition.fetch_offset:  # Apache Kafka may cut any batch but the first
+                    raise BarnabasError(f"the topic {self._store.topic} cannot be read: {error}") from None
         self._progress.set()
 
     def _take(self, batches: memoryview) -> None:

@@ -8,8 +8,11 @@ import pytest
 
 from barnabas import Cluster
 from barnabas.registry import records, shared_log
+from barnabas.registry.kafka_link import KafkaLink
 from barnabas.registry.service import RegistryService
 from barnabas.registry.shared_log import SharedLog, Store
+from barnabas.transport.kafka.messages.create_topics import CreateTopicsRequest
+from barnabas.transport.kafka.messages.fetch import FetchRequest
 from support.real_clusters import eventually
 from support.registry import Calls, Refusal, record, stored
 
@@ -101,6 +104,26 @@ def test_one_registry_serves_at_once_what_the_other_has_confirmed(store, monkeyp
     fetch, lagging = SharedLog._fetch, None
     monkeypatch.setattr(SharedLog, "_fetch", slow)
     run(store, test)
+
+
+def test_the_habits_of_apache_kafka_do_not_stop_a_registry(store, monkeypatch):
+    """It knows no `durability`, cuts the last batch of a fetch, and serves a fetch without an epoch at a follower."""
+
+    async def like_kafka(link, place, request):
+        if isinstance(request, CreateTopicsRequest):
+            for config in request.topics[0].configs:
+                config.name = config.name.replace("durability", "unknown")
+        response = await ask(link, place, request)
+        if isinstance(request, FetchRequest):
+            epochs.add(request.topics[0].partitions[0].current_leader_epoch)
+            for found in (each for topic in response.responses for each in topic.partitions if each.records):
+                found.records = bytes(found.records) + bytes(found.records)[:70]
+        return response
+
+    ask, epochs = KafkaLink.ask, set()
+    monkeypatch.setattr(KafkaLink, "ask", like_kafka)
+    assert [run(store, lambda one, other, name=name: one.register(name, record(name))) for name in "AB"] == [1, 2]
+    assert epochs == {0}
 
 
 def test_the_level_of_the_variables_holds_until_a_client_sets_one(store):
