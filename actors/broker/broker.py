@@ -364,6 +364,8 @@ class Broker(Actor):
                 self._adopt(self.metadata.on_snapshot(message, ctx), ctx)
             case PartitionsAltered():
                 self.isr_maintenance.on_altered(message, ctx)
+            case Registered(error=ErrorCode.INCONSISTENT_TOPIC_ID):  # it has already read metadata of the wrong cluster
+                raise OutdatedBroker(message.reason)
             case Registered():
                 if self.lifecycle.on_registered(message, ctx):
                     self._write_boot(ctx)

@@ -89,6 +89,12 @@ class Registrations:
         if message.cluster_id != self._cluster_id:
             reason = f"This is cluster {self._cluster_id}, broker {message.broker} belongs to {message.cluster_id}."
             return self._refused(message, ErrorCode.INCONSISTENT_CLUSTER_ID, reason)
+        if known is None and removed is None and self._has_foreign_logs(message):
+            reason = (
+                f"Broker {message.broker} has records, but the controllers have never known it, so they have lost "
+                "their data: start them with their earlier directories, or give the broker an empty one."
+            )
+            return self._refused(message, ErrorCode.INCONSISTENT_TOPIC_ID, reason)
         if highest_level < self._image.level:
             reason = (
                 f"The cluster has level {self._image.level}, broker {message.broker} knows {highest_level}: upgrade it."
@@ -143,6 +149,13 @@ class Registrations:
             how = "with an older copy of its data directory"
         cause = f"broker {message.broker} started {how}"
         return ControllerResult([record, *registration_changes(self._image, message.broker, restart)], cause, reply)
+
+    def _has_foreign_logs(self, message: Register) -> bool:
+        """Whether the broker would delete records as stray. A cluster that was founded again may have the same id."""
+        image = self._image
+        return image.recovered_at < 0 and any(
+            log.end and log.partition.topic not in image.topics for log in message.recovered
+        )
 
     def _logs_without_topic_id(self, message: Register) -> dict[Partition, RecoveredReplica]:
         """Return the logs without a topic id, for the partitions that their directories are named after. Such a log may

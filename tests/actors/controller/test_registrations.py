@@ -8,11 +8,12 @@ from barnabas.actors.messages.brokers import (
     AlterReplicaState,
     BrokerHeartbeat,
     HeartbeatReply,
+    RecoveredReplica,
     Register,
     Registered,
     ReportDamage,
 )
-from barnabas.actors.messages.envelope import PeerGone
+from barnabas.actors.messages.envelope import Partition, PeerGone, TopicId
 from support.scenes.controller_scene import Scene
 
 
@@ -86,6 +87,14 @@ def test_a_broker_of_another_cluster_is_refused() -> None:
     scene.say(Register(1, "other", 1, Incarnation(101), "d1", "b1", "", [], True, -1))
     [refused] = scene.ctx.drain(Registered)
     assert refused.error is ErrorCode.INCONSISTENT_CLUSTER_ID
+
+
+def test_a_broker_with_records_is_refused_by_a_cluster_that_was_founded_again_with_its_id() -> None:
+    scene, logs = Scene().up(1), [RecoveredReplica(Partition(TopicId("earlier"), 0), 1, True)]
+    assert scene.register(2, recovered=logs).error is ErrorCode.INCONSISTENT_TOPIC_ID
+    assert scene.register(1, life=2, recovered=logs).error is ErrorCode.NONE, "its topic was deleted while it was down"
+    scene.image.recovered_at = 0
+    assert scene.register(2, recovered=logs).error is ErrorCode.NONE, "after a recovery it sets the log aside"
 
 
 def test_a_heartbeat_of_an_earlier_life_is_stale() -> None:

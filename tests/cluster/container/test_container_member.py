@@ -1,6 +1,7 @@
 """Containers of a cluster: what their variables mean, and what they do with an empty or a foreign volume."""
 
 import re
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -242,7 +243,15 @@ def test_an_isolated_cluster_serves_a_kafka_client_and_a_registry(tmp_path, cont
         round_trip("confluent-kafka", settings("confluent-kafka", kafka))
         for number in (voters[0], others[0]):
             assert f"{brokers} of {brokers} broker" in nodes[number].health()
-        if brokers == 1:
+        if brokers == 1:  # a controller without its data must not make the broker delete its logs
+            for container in nodes.values():
+                container.kill()
+                container.wait()
+            shutil.rmtree(nodes[1].data)
+            node(1, "controller", "CONTROLLER")
+            broker = node(2, "broker", "PLAINTEXT")
+            assert broker.wait(60)
+            broker.await_line("Broker 2 has records")
             return
         given = (
             f"SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS={kafka} SCHEMA_REGISTRY_LISTENERS=http://127.0.0.1:{http}"
