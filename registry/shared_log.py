@@ -145,8 +145,9 @@ class SharedLog(SchemaLog):
     # --- Reading
 
     async def _read(self) -> None:
+        highest_ids = self.subjects.highest_ids  # clients remember ids, even if the topic was deleted
         self._begin_reading()
-        self.subjects.default_level = self._store.level
+        self.subjects.default_level, self.subjects.highest_ids = self._store.level, highest_ids
         self._position, end = await self._offset(EARLIEST), await self._offset(LATEST)
         while self._position < end:
             await self._fetch()
@@ -210,16 +211,32 @@ class SharedLog(SchemaLog):
     # --- Changes
 
     async def answer(self, call: Callable[[], Awaitable[object]]) -> object:
-        """Read to the end first, so that a client finds here what another registry has just confirmed."""
+        """Read to the end first, so that a client finds here what another registry has just confirmed. Otherwise
+        never say that something does not exist: a consumer would give up its record.
+        """
         while True:
-            with suppress(BarnabasError, TimeoutError):
-                async with asyncio.timeout(CATCH_UP_S):
-                    end = await self._offset(LATEST) if self._following else 0
-                    while self._position < end:
-                        await self._await_progress()
+            current = self._following and await self._catch_up()
             await self.loaded.wait()
-            with suppress(_Overtaken):
+            try:
                 return await call()
+            except _Overtaken:
+                pass
+            except RegistryError as error:
+                if current or error.status != 404:
+                    raise
+                if not self._following:
+                    sentence = f"The registry may lack the newest changes: {self.obstacle}"
+                    raise RegistryError(Code.UNAVAILABLE, sentence) from None
+                await asyncio.sleep(PAUSE_S)
+
+    async def _catch_up(self) -> bool:
+        with suppress(BarnabasError, TimeoutError):
+            async with asyncio.timeout(CATCH_UP_S):
+                end = await self._offset(LATEST)
+                while self._position < end:
+                    await self._await_progress()
+                return True
+        return False
 
     def begin_turn(self) -> None:
         self._decided_at, self._reserved = (self.subjects, self._position), []

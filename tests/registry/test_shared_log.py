@@ -7,6 +7,7 @@ from contextlib import closing
 import pytest
 
 from barnabas import Cluster
+from barnabas.client.errors import BarnabasError
 from barnabas.registry import records, shared_log
 from barnabas.registry.kafka_link import KafkaLink
 from barnabas.registry.service import RegistryService
@@ -106,6 +107,43 @@ def test_one_registry_serves_at_once_what_the_other_has_confirmed(store, monkeyp
     run(store, test)
 
 
+def test_a_registry_that_is_cut_off_does_not_deny_a_schema(store):
+    async def test(one, other):
+        async def cut_off(place, request):
+            raise BarnabasError(f"{place} refuses the connection")
+
+        assert await one.register("A", record("A")) == 1
+        assert await other.call("GET", "/schemas/ids/2") == Refusal(40403)
+        log = other.service._log
+        log._reading.ask = log._asking.ask = cut_off
+        assert [await one.register(name, record(name)) for name in "BC"] == [2, 3]  # a waiting fetch gets the first
+        assert await other.call("GET", "/schemas/ids/3") == Refusal(503)
+        assert "A" in (await other.call("GET", "/schemas/ids/1"))["schema"]
+
+    run(store, test)
+
+
+def test_a_write_whose_answer_is_lost_counts_once(cluster, store):
+    async def test(one, other):
+        with cluster.faults.disconnect("Produce", count=2) as fault:
+            assert (await one.register("A", record("A")), await one.call("DELETE", "/subjects/A")) == (1, [1])
+            assert fault.hits == 2
+
+    run(store, test)
+    assert [value.deleted for _, value in stored(cluster, store.topic) if isinstance(value, records.Version)] == [0, 1]
+
+
+def test_a_late_write_of_a_forgotten_producer_gives_no_id_twice(cluster, store):
+    async def test(one, other):
+        meanwhile = other.register("B", record("B")), asyncio.to_thread(cluster.advance, days=2)
+        assert (await one.late(one.register("A", record("A")), *meanwhile))[:2] == (2, 1)
+
+    run(store, test)
+    written = [(value.subject, value.id) for _, value in stored(cluster, store.topic) if hasattr(value, "subject")]
+    assert written == [("B", 1), ("A", 1), ("A", 2)], "the late write has reached the topic"
+    assert run(store, lambda one, other: one.call("GET", "/schemas/ids/1/subjects")) == ["B"]
+
+
 def test_the_habits_of_apache_kafka_do_not_stop_a_registry(store, monkeypatch):
     """It knows no `durability`, cuts the last batch of a fetch, and serves a fetch without an epoch at a follower."""
 
@@ -143,11 +181,12 @@ def test_the_registry_knows_the_id_of_its_cluster(cluster, store):
 def test_a_deleted_topic_is_created_again_and_no_id_is_given_again(cluster, store):
     async def test(one, other):
         assert await one.register("A", record("A")) == 1
+        assert await other.call("GET", "/subjects") == ["A"]
         with cluster.admin() as admin:
             admin.delete_topic(store.topic)
-        while await one.call("GET", "/subjects") != []:  # noqa: ASYNC110  # no event tells it
+        while await other.call("GET", "/subjects") != []:  # noqa: ASYNC110  # no event tells it
             await asyncio.sleep(0.01)
-        assert await one.register("B", record("B")) == 2
+        assert await other.register("B", record("B")) == 2
 
     run(store, test)
 
