@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from ..cluster.config.addresses import parse_address
-from ..cluster.config.settings import ClusterConfig, ClusterOptions
+from ..cluster.config.settings import KAFKA_PORT, ClusterConfig, ClusterOptions
 from ..cluster.directory.secret_files import SecretFiles
 from ..cluster.directory.securing import check_switch, make_secrets
 from ..transport.endpoints import EVERY_INTERFACE
@@ -105,6 +105,10 @@ def _run_registry(arguments: argparse.Namespace) -> int:
         unused.append("--metrics" if arguments.metrics else METRICS)
     if unused:
         warn(f"these settings have no effect: {', '.join(unused)}")
+    if all(
+        place.endswith(f":{KAFKA_PORT}") and (at := parse_address(place)) and at.is_loopback for place in store.servers
+    ):
+        warn("this container starts no broker: to have one beside the registry, set KAFKA_NODE_ID=1")
     places = ", ".join(listener.plain for listener in listeners)
     print(f"a schema registry at {places}, with the topic {store.topic} of {','.join(store.servers)}", flush=True)
     with asyncio.Runner(loop_factory=loop_factory()) as runner:

@@ -58,6 +58,8 @@ def await_cluster(config: ClusterConfig, own: NodeConfig, say: Callable[[str], N
                     say_empty()
                 time.sleep(max(0, asked_at + ASK_SECONDS - monotonic()))  # a refusal comes at once
                 awaited = f"for node {first.id} to found it when all voters have started"
+                if len(config.controllers) == 1:
+                    awaited = f"for node {first.id} to found it, which as the only voter must be only a controller"
             if monotonic() > remind_at:
                 same = "the same voters and secrets" if keys else "the same voters, and no secrets"
                 say(f"node {own.id} has no data, and waits for its cluster, or {awaited}; all need {same}")

@@ -176,6 +176,18 @@ def test_the_first_voter_founds_a_cluster_only_when_all_others_are_empty(monkeyp
             said = None
 
 
+def test_a_broker_that_waits_for_a_single_voter_says_which_role_that_one_needs(monkeypatch):
+    def say(sentence):
+        raise TimeoutError(sentence)
+
+    monkeypatch.setattr(first_contact, "QUIET_SECONDS", 0)
+    monkeypatch.setattr(first_contact, "ASK_SECONDS", 0.01)
+    voters = f"KAFKA_CONTROLLER_QUORUM_VOTERS=1@127.0.0.1:{loopback_ports(1)[0]}"
+    service = read_service(variables(f"{voters} KAFKA_PROCESS_ROLES=broker"))
+    with pytest.raises(TimeoutError, match="must be only a controller"):
+        first_contact.await_cluster(service.config, service.node, say)
+
+
 @pytest.mark.long
 def test_the_pods_of_the_stateful_set_form_a_cluster_and_an_empty_one_gets_a_new_vote(tmp_path):
     """Each name and port of the example becomes a free port on loopback."""

@@ -1,5 +1,6 @@
 """A container that is only a schema registry: its variables, and its life beside a broker's container."""
 
+import asyncio
 import json
 import shutil
 import signal
@@ -11,10 +12,12 @@ from threading import Event, Semaphore
 
 import pytest
 
+from barnabas.cli.main import main
 from barnabas.cluster.config.toml_files import ConfigError
 from barnabas.cluster.container.container_data import is_only_a_registry
 from barnabas.cluster.container.registry_environment import read_registry
 from barnabas.cluster.container.registry_service import read_registry_alone
+from barnabas.cluster.node import registry_alone
 from support.certificates import Authority
 from support.containers import containers
 from support.real_clusters import own_ports
@@ -88,6 +91,14 @@ def test_only_an_empty_algorithm_turns_off_the_check_of_the_host_name(tmp_path):
     given = f"KAFKASTORE_SECURITY_PROTOCOL=SSL KAFKASTORE_SSL_TRUSTSTORE_LOCATION={Authority(tmp_path).ca}"
     for more, checks in (("", True), ("KAFKASTORE_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM=", False)):
         assert read_registry_alone(variables(f"{given} {more}")).store.login.context.check_hostname == checks
+
+
+@pytest.mark.parametrize(("servers", "told"), [("localhost:9092", True), ("kafka:9092", False), ("[::1]:1", False)])
+def test_variables_that_once_started_a_broker_too_get_advice(tmp_path, monkeypatch, capsys, servers, told):
+    monkeypatch.setenv("SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS", servers)
+    monkeypatch.setattr(registry_alone, "serve_registry", lambda *_: asyncio.sleep(0))
+    assert main(["container", "--data", str(tmp_path)]) == 0
+    assert ("starts no broker" in capsys.readouterr().err) == told
 
 
 def from_page(http, method, origin):
