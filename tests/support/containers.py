@@ -1,20 +1,41 @@
 """Runs `barnabas container` as processes, each with its own variables and data directory."""
 
-import subprocess
-import sys
-from contextlib import ExitStack, contextmanager
+import os
+import signal
+from contextlib import ExitStack, contextmanager, suppress
+from functools import cached_property
 
 from support import loaded_python
 from support.real_clusters import home
 
 
-class Container(subprocess.Popen):
-    """Standard error is part of `stdout`."""
+class Container:
+    """Standard error is part of `stdout`. `stack` ends the process."""
 
-    def __init__(self, data, env):
+    def __init__(self, data, env, stack):
         self.data, self.env = data, env
-        command = [sys.executable, "-m", "barnabas", "container", "--data", data]
-        super().__init__(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        (out, stdout), words = os.pipe(), ["container", "--data", str(data)]
+        streams = os.open(os.devnull, os.O_RDONLY), stdout, os.dup(stdout)
+        self.stdout = stack.enter_context(os.fdopen(out))
+        with loaded_python.start(words, data.parent, env, *streams) as channel:
+            channel.settimeout(60)
+            self._answers = stack.enter_context(channel.makefile())
+        self._process = os.pidfd_open(int(self._answers.readline()))
+        stack.callback(os.close, self._process)
+        stack.callback(self.kill)
+
+    def send_signal(self, number):
+        with suppress(ProcessLookupError):
+            signal.pidfd_send_signal(self._process, number)
+
+    def kill(self):
+        self.send_signal(signal.SIGKILL)
+        return self.exit_code
+
+    @cached_property
+    def exit_code(self):
+        """Waits for the end."""
+        return int(self._answers.readline())
 
     def await_line(self, words):
         seen = []
@@ -33,8 +54,6 @@ def containers(directory):
 
         def start(name, *lines, **variables):
             given = dict(word.split("=", 1) for line in lines for word in line.split()) | variables
-            container = stack.enter_context(Container(directory / f"data-{name}", place.env | given))
-            stack.callback(container.kill)
-            return container
+            return Container(directory / f"data-{name}", place.env | given, stack)
 
         yield start

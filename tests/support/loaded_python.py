@@ -34,15 +34,24 @@ _LOADED = (
 _READ_AT_THE_START = ("PYTHON", "LANG", "LC_")
 
 
-def run(words: list[str], given: str, cwd: Path, env: Mapping[str, str], timeout: float) -> tuple[int, str, str]:
-    """Return the exit code and both outputs of a command. Raises TimeoutExpired."""
+def start(words: list[str], cwd: Path, env: Mapping[str, str], *streams: int) -> socket.socket:
+    """Start a command, which takes over the three descriptors. The result gets a line with its PID, and one with its
+    exit code.
+    """
     interpreter = _interpreter(frozenset(item for item in env.items() if item[0].startswith(_READ_AT_THE_START)))
-    (stdin, source), (out, stdout), (err, stderr) = os.pipe(), os.pipe(), os.pipe()
     ours, theirs = socket.socketpair()
     with theirs:
-        socket.send_fds(interpreter, [b"."], [theirs.fileno(), stdin, stdout, stderr])
-    for descriptor in (stdin, stdout, stderr):
+        socket.send_fds(interpreter, [b"."], [theirs.fileno(), *streams])
+    for descriptor in streams:
         os.close(descriptor)
+    ours.sendall(json.dumps([words, str(cwd), dict(env)]).encode() + b"\n")
+    return ours
+
+
+def run(words: list[str], given: str, cwd: Path, env: Mapping[str, str], timeout: float) -> tuple[int, str, str]:
+    """Return the exit code and both outputs of a command. Raises TimeoutExpired."""
+    (stdin, source), (out, stdout), (err, stderr) = os.pipe(), os.pipe(), os.pipe()
+    ours = start(words, cwd, env, stdin, stdout, stderr)
     found: dict[int, bytes] = {}
 
     def write() -> None:
@@ -54,7 +63,6 @@ def run(words: list[str], given: str, cwd: Path, env: Mapping[str, str], timeout
             found[descriptor] = file.read()
 
     with ours, ours.makefile() as answers:
-        ours.sendall(json.dumps([words, str(cwd), dict(env)]).encode() + b"\n")
         pid = int(answers.readline())
         deadline = monotonic() + timeout
         threads = [Thread(target=read, args=[pipe], daemon=True) for pipe in (out, err)]

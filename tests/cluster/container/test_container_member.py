@@ -258,11 +258,10 @@ def test_an_isolated_cluster_serves_a_kafka_client_and_a_registry(tmp_path, cont
         if brokers == 1:  # a controller without its data must not make the broker delete its logs
             for container in nodes.values():
                 container.kill()
-                container.wait()
             shutil.rmtree(nodes[1].data)
             node(1, "controller", "CONTROLLER")
             broker = node(2, "broker", "PLAINTEXT")
-            assert broker.wait(60)
+            assert broker.exit_code == 1
             broker.await_line("Broker 2 has records")
             return
         given = (

@@ -136,15 +136,14 @@ def test_a_registry_waits_for_its_broker_logs_in_with_sasl_ssl_and_needs_no_dire
         )
         first.await_line("the registry serves")
         wrong.await_line("refuses the login")
-        wrong.terminate()
-        assert (wrong.wait(60), first.health()) == (0, "healthy: the registry serves\n")
+        wrong.send_signal(signal.SIGTERM)
+        assert (wrong.exit_code, first.health()) == (0, "healthy: the registry serves\n")
         assert [rest.register(name, record(name)) for name in "AB"] == [1, 2]
         assert [rest("DELETE", f"/subjects/B{query}") for query in ("", "?permanent=true")] == [[1], [1]]
         for method in ("OPTIONS", "GET"):
             assert from_page(http, method, "http://ui.example") == (200, "http://ui.example", "GET,PUT")
             assert from_page(http, method, "http://ui.test") == (403, None, None)
         first.kill()
-        first.wait()
         shutil.rmtree(first.data, ignore_errors=True)
         second = start("second", "BARNABAS_REGISTRY_LIKE=kafka", **registry("right"))
         second.await_line("the registry serves (subjects: 1, schemas: 1)")
