@@ -30,7 +30,7 @@ FORGOTTEN_S = MEMORY_MS / 1000
 L11_S = 10.0
 """Seconds, after `FORGOTTEN_S`."""
 
-MOVING = frozenset(("changes", "levels", "voters"))
+MOVING = frozenset(("changes", "levels", "recreated", "voters"))
 """Workloads that change replicas, configs or nodes, and with them what the others could serve."""
 
 

@@ -18,11 +18,12 @@ class Profile(NamedTuple):
 
 PROFILES = {
     "quorum": Profile(
-        "quorum|voters|controller|metadata", (("changes",), ("changes",), ("voters",), ("changes", "levels"))
+        "quorum|voters|controller|metadata",
+        (("changes", "tools"), ("changes", "recreated"), ("voters",), ("changes", "levels")),
     ),
     "replication": Profile(
-        r"replication|brokers?\.|epoch|^\w+ t#-#|^\w+ expiring|checkpoint",
-        ((), ("kafka",), ("changes",), ("expiring",), ("changes", "expiring")),
+        r"replication|brokers?\.|epoch|^\w+ t#-#|^\w+ (expiring|recreated)|checkpoint",
+        ((), ("kafka",), ("changes",), ("expiring",), ("changes", "expiring"), ("recreated",)),
         produce_every_ms=40,
     ),
     "compaction": Profile(

@@ -23,12 +23,14 @@ from .invariants.transaction_coordinators import TransactionCoordinatorsChecker
 from .invariants.transactions import TransactionsChecker
 from .oracle import Checker
 from .workload import Command, Workload
+from .workloads.admin_tools import AdminToolsWorkload
 from .workloads.changes import ChangesWorkload
 from .workloads.compacted_topic import CompactedTopicWorkload
 from .workloads.groups import GroupsWorkload
 from .workloads.kafka import KafkaWorkload
 from .workloads.levels import LevelsWorkload
 from .workloads.log import LogWorkload
+from .workloads.recreated_topic import RecreatedTopicWorkload
 from .workloads.retention import RetentionWorkload
 from .workloads.security import SecurityWorkload
 from .workloads.transactions import TransactionsWorkload
@@ -40,11 +42,13 @@ _ALL: tuple[type[Workload], ...] = (
     GroupsWorkload,
     RetentionWorkload,
     CompactedTopicWorkload,
+    RecreatedTopicWorkload,
     LevelsWorkload,
     KafkaWorkload,
     SecurityWorkload,
     TransactionsWorkload,
     VotersWorkload,
+    AdminToolsWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""

@@ -25,6 +25,7 @@ from functools import partial
 
 import msgspec
 
+from ..actors.levels import HIGHEST_LEVEL
 from ..storage.disk.memory import Killed
 from . import beyond_budget as beyond
 from .aimed_faults import AimedFaults
@@ -68,6 +69,10 @@ STALE_US = 4_000_000
 """How old the answer of a replaced leader may be: the duration of its lease, and the time for which a replaced
 controller may still renew this lease.
 """
+
+
+UPGRADES = 0.7
+"""The share of the clusters with an earlier level that are upgraded during the run."""
 
 
 INTENSE = (
@@ -180,8 +185,13 @@ class Simulation:
         if swarm.beyond:
             return swarm
         chosen = ["voters"] if self.world.random("swarm/voters").random() < options.voters else []
+        old = options.shape is None and swarm.shape.level < HIGHEST_LEVEL and not chosen and not options.always
+        level = swarm.shape.level if old else HIGHEST_LEVEL
+        if old and self.world.random("swarm/upgrade").random() < UPGRADES:
+            chosen = ["levels"]
         for name, workload in list(WORKLOADS.items())[1:]:
-            if (workload.on_request and name not in chosen) if wanted is None else name not in wanted:
+            usual = name in chosen or (not workload.on_request and workload.least_level <= level)
+            if not (usual if wanted is None else name in wanted):
                 continue
             random = self.world.random(f"swarm/workload/{name}")
             settings = workload.draw(random, swarm.shape)

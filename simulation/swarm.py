@@ -37,6 +37,8 @@ class Shape(msgspec.Struct, frozen=True):
     first_id: int = 1  # of the brokers, and of the controllers
     level: int = 1  # of the new cluster
     snapshot_records: int = 60  # between two snapshots of the metadata; few, so that most runs load snapshots
+    compression: int = 0  # the codec of the producers, by its number in a batch
+    delivery_timeout_ms: int = 30_000  # of native producers; with a short one they give records up, and go on
 
 
 class Times(msgspec.Struct, frozen=True):
@@ -93,7 +95,8 @@ class Swarm(msgspec.Struct, frozen=True):
                 f" partitions, replication {shape.replication}, min.insync {shape.min_insync},"
                 f" durability {shape.durability}, segments of {shape.segment_bytes} B, level {shape.level}",
                 f"  clients   {shape.producers} producers (+{shape.unsafe_producers} unsafe),"
-                f" {shape.consumers} consumers, {shape.batch_records} records every {shape.produce_every_ms} ms",
+                f" {shape.consumers} consumers, {shape.batch_records} records every {shape.produce_every_ms} ms,"
+                f" codec {shape.compression}, delivery within {shape.delivery_timeout_ms} ms",
                 f"  network   {kind}; delay {network.min_us}-{network.mean_us} µs, far links {network.far_links:.0%};"
                 f" broadcasts lost {network.broadcast_loss:.0%}, clog {network.clog:.2%},"
                 f" cuts hold {network.holds:.0%}",

@@ -13,6 +13,7 @@ from random import Random
 import msgspec
 
 from ..actors.levels import HIGHEST_LEVEL
+from ..storage.records.compression import COMPRESSIONS, NO_COMPRESSION
 from .moves import MOVES
 from .network import NetworkRates, Streams
 from .profiles import PROFILES
@@ -159,7 +160,7 @@ def draw_aimed(seed: int, streams: Streams, profile: str) -> Swarm:
     shape = msgspec.structs.replace(
         swarm.shape,
         combined=random.random() < 0.7,
-        topics=1,
+        topics=random.choice((1, 2)) if profile == "groups" else 1,
         partitions=random.choice((1, 2)),
         segment_bytes=random.choice((1024, 4096)),
         producers=1,
@@ -204,6 +205,8 @@ def _shape(random: Random, usual: Random, *, clusters: bool) -> Shape:
         value_bytes=random.choice((16, 40, 200, 900)),
         quorum_fetch_timeout_ms=random.choice((300, 1_500)),
         level=HIGHEST_LEVEL if usual.random() < NEW_CLUSTER else 1,
+        compression=usual.choice(list(COMPRESSIONS.values())) if usual.random() < 0.5 else NO_COMPRESSION,
+        delivery_timeout_ms=usual.choice((30_000, 30_000, 3_000, 700)),
     )
 
 

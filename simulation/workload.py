@@ -102,6 +102,7 @@ class Workload:
 
     name: ClassVar[str]
     on_request: ClassVar[bool] = False  # the workload runs only if the options name it
+    least_level: ClassVar[int] = 1  # the new cluster gets at least this level
 
     @classmethod
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
@@ -120,6 +121,7 @@ class Workload:
         self.settings = settings
         self.world: World = run.world
         self.history: list[Op] = run.history
+        run.machines.first_level = max(run.machines.first_level, self.least_level)
         self.complaints: list[str] = []
         self.failures: dict[str, int] = {}  # the number of failed requests, by reason
         self.clients: list[str] = []  # the hosts of the clients; the nemesis may disconnect them

@@ -202,7 +202,7 @@ def delete(group: Group, sender: Address, request: DeleteOffsets, topics: Topics
     """Delete offsets of partitions that no member reads."""
     if not group.known:
         raise GroupRequestRefused(ErrorCode.GROUP_ID_NOT_FOUND, f"There is no group {request.group}.")
-    read = subscribed(group)
+    read = subscribed(group, topics)
     if read is None:
         raise GroupRequestRefused(ErrorCode.NON_EMPTY_GROUP, f"Group {group.name} has members: stop them first.")
     entries: list[Entry] = []
@@ -230,10 +230,14 @@ def of_topics(group: Group, gone: set[TopicId]) -> list[Entry]:
 # --- Subscriptions ---
 
 
-def subscribed(group: Group) -> set[str] | None:
+def subscribed(group: Group, topics: Topics) -> set[str] | None:
     """Return the names of the topics that members read; None if this is not known."""
     if group.consumer is not None:
-        return {topic for member in group.consumer.members.values() for topic in member.topics}
+        members = group.consumer.members.values()
+        patterns = {(member.pattern, member.identity) for member in members if member.pattern}
+        if not all(topics.patterns.search(pattern) for pattern, _ in patterns):
+            return None
+        return set().union(*(member.topics for member in members), *(topics.matching(*each) for each in patterns))
     if group.classic is None or not group.classic.members:
         return set()
     return _classic_subscription(group.classic)

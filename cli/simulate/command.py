@@ -123,7 +123,7 @@ def _reports(arguments: argparse.Namespace, ask: Ask) -> "Iterator[Report]":
     if arguments.seeds is None:
         if not arguments.json:
             print(f"simulating {arguments.seconds:g} s of a cluster with faults", flush=True)
-        yield _one(1 if arguments.seed is None else arguments.seed, ask)
+        yield run_seed(1 if arguments.seed is None else arguments.seed, ask)
         return
     seeds = arguments.seeds
     if not arguments.json:
@@ -131,13 +131,14 @@ def _reports(arguments: argparse.Namespace, ask: Ask) -> "Iterator[Report]":
         print(f"simulating {len(seeds)} times {arguments.seconds:g} s of clusters with faults ({which})", flush=True)
     jobs = min(arguments.jobs or os.cpu_count() or 1, len(seeds))
     if jobs == 1:
-        yield from (_one(seed, ask) for seed in seeds)
+        yield from (run_seed(seed, ask) for seed in seeds)
         return
     with ProcessPoolExecutor(jobs) as pool:
-        yield from pool.map(_one, seeds, [ask] * len(seeds))
+        yield from pool.map(run_seed, seeds, [ask] * len(seeds))
 
 
-def _one(seed: int, ask: Ask) -> "Report":
+def run_seed(seed: int, ask: Ask) -> "Report":
+    """Run a seed as the command does."""
     always = "transactions" if ask.transactions else ""
     options = Options(clusters=not ask.usual, beyond=not ask.usual and not always, always=always, voters=VOTERS_SHARE)
     if ask.voters:

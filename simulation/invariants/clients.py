@@ -138,6 +138,8 @@ class ClientsChecker(Checker):
             isr = self._isr_before.get(done.partition, isr)
         if len(isr) < leading.min_insync:
             self.violated("P8", f"{what} while only {leading.isr} are in sync")
+        if done.append_time >= 0 and (line := copy.mirror.line_at(done.base_offset)) is not None:
+            crc = line.crc  # the leader has put its time into the batch
         if not copy.blind:
             repeated = end <= (copy.moved[0] if copy in self.copies.changed else copy.hw)
             if repeated and not self.fsync:

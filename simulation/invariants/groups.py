@@ -6,8 +6,9 @@
     G4   Member epochs never decrease. A member that has reached the epoch of the target assignment owns no partition of
          another member.
     G5   Only a current member of a group can commit offsets.
-    G6   A client that reads committed offsets gets the latest acknowledged commit, or a later one.
-    G7   The committed offsets of a group with members do not expire.
+    G6   A client that reads committed offsets gets the latest acknowledged commit, or a later one. The deletion of a
+         group counts as a commit of nothing.
+    G7   The committed offsets of a group with members do not expire, and those that they read are not deleted.
     G8   The number of members and the size of their metadata are limited.
     G9   All records below a committed offset were delivered to a member of the group.
     GL1  Groups become stable at the end of a run. The workload checks this (`converged`).
@@ -31,8 +32,9 @@ from ...actors.groups.coordinator_shard import GroupCoordinatorShard
 from ...actors.groups.records import Member, MemberState, OffsetValue
 from ...actors.groups.state import ConsumerGroup, Group
 from ...actors.messages.envelope import Envelope, Partition
-from ...actors.messages.groups import JOINING, GroupHeartbeat, GroupHeartbeatDone
-from ...actors.messages.offsets import CommitOffsets, FetchOffsets, OffsetsCommitted, OffsetsFetched
+from ...actors.messages.group_admin import DeleteGroup, GroupDeleted
+from ...actors.messages.groups import JOINING, GroupHeartbeat, GroupHeartbeatDone, GroupRequest
+from ...actors.messages.offsets import CommitOffsets, DeleteOffsets, FetchOffsets, OffsetsCommitted, OffsetsFetched
 from ...actors.metadata.internal_topics import INTERNAL_TOPICS
 from ...transport.kafka.metadata_view import topic_id_of
 from ..kafka_clients.member import KafkaMember
@@ -107,8 +109,8 @@ class GroupsChecker(Checker):
 
     clients_too = True
     looks_at = frozenset(("groups", "consumer"))
-    says = (OffsetsCommitted, OffsetsFetched, GroupHeartbeatDone)
-    hears = (CommitOffsets, FetchOffsets, GroupHeartbeat)
+    says = (OffsetsCommitted, OffsetsFetched, GroupHeartbeatDone, GroupDeleted)
+    hears = (CommitOffsets, FetchOffsets, GroupHeartbeat, DeleteGroup, DeleteOffsets)
 
     def __init__(self, run: RunView) -> None:
         self.run = run
@@ -125,6 +127,9 @@ class GroupsChecker(Checker):
         self._asked: dict[tuple[str, int, str, int], _OffsetFetch] = {}
         # each commit request, and the reason why it must be refused ("" if there is none)
         self._committing: dict[tuple[str, int, str, int], tuple[CommitOffsets, str]] = {}
+        # by group: the highest end of its coordinator's log at which a request to delete has arrived
+        self._deletable: dict[str, int] = {}
+        self._deleting: dict[tuple[str, int, str, int], tuple[str, int]] = {}  # each request's group, and the lowest
         self._joining: dict[tuple[str, str], None] = {}  # members whose latest heartbeat asks to join
         self._member_epochs: dict[tuple[str, str], int] = {}  # the latest member epoch that each member received
         # by client: start of its process, member id, member epoch, and owned partitions
@@ -137,7 +142,7 @@ class GroupsChecker(Checker):
     # --- Messages ---
 
     def delivered(self, world: World, target: str, envelope: Envelope) -> None:
-        body = cast("CommitOffsets | FetchOffsets | GroupHeartbeat", envelope.body)
+        body = cast("GroupRequest", envelope.body)
         place = (envelope.sender, int(envelope.incarnation), target, body.id)
         if type(body) is CommitOffsets:
             # a repeated request may be valid by now, even if the first one was not
@@ -148,6 +153,12 @@ class GroupsChecker(Checker):
             self._asked[place] = _OffsetFetch(body.group, wanted, self._due(body, world.now))
         elif type(body) is GroupHeartbeat and body.member_epoch == JOINING:
             self._joining[body.group, body.member] = None
+        elif type(body) in (DeleteGroup, DeleteOffsets) and (
+            shard := self._coordinates(world.hosts[target], body.group)
+        ):
+            self._deletable[body.group] = max(shard.log.end, self._deletable.get(body.group, 0))
+            asked = (body.group, shard.log.end)
+            self._deleting[place] = min(asked, self._deleting.get(place, asked))
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
         body = envelope.body
@@ -161,6 +172,8 @@ class GroupsChecker(Checker):
                 self._fetched(world, source, body, fetch)
         elif type(body) is GroupHeartbeatDone and body.error is ErrorCode.NONE and body.member_epoch > JOINING:
             self._heartbeat_answered(to, envelope, body)
+        elif type(body) is GroupDeleted and body.error is ErrorCode.NONE:
+            self._deleted(world, source, *self._deleting[self._place(source, to, envelope, body.id)])
 
     @staticmethod
     def _place(source: str, to: str, envelope: Envelope, request: int) -> tuple[str, int, str, int]:
@@ -218,6 +231,13 @@ class GroupsChecker(Checker):
                 while len(before) > 1 and world.now - before[1].at_us > STALE_US:
                     del before[0]
 
+    def _deleted(self, world: World, source: str, group: str, end: int) -> None:
+        """Note the deletion of a group, which has followed this offset in the log of its coordinator."""
+        epoch = max((shard.log.leader_epoch for shard in shards_of(world.hosts[source]).values()), default=-1)
+        for before in self._acked.get(group, {}).values():
+            if before[-1].end <= end:
+                before.append(_Acked(end + 1, epoch, world.now))
+
     # --- G6: answers ---
 
     def _due(self, request: FetchOffsets, now: int) -> dict[Partition, _Acked]:
@@ -239,7 +259,7 @@ class GroupsChecker(Checker):
         for partition, acked in fetch.acked.items():
             if fetch.partitions is not None and partition not in fetch.partitions:
                 continue
-            expired = (fetch.group, partition) in self.expired
+            expired = (fetch.group, partition) in self.expired or acked.end <= self._deletable.get(fetch.group, -1) + 1
             if partition not in answered and expired:
                 continue
             self.premise("G6")
@@ -420,10 +440,17 @@ class GroupsChecker(Checker):
     def _forgotten(self, shard: GroupCoordinatorShard, name: str, partitions: list[Partition]) -> None:
         self.premise("G7")
         members = shard.members(name)
-        if members:
+        if members and (name not in self._deletable or self._may_read(shard, name, partitions)):
             self.violated("G7", f"{len(partitions)} offsets of {name} were forgotten, which has {members} members")
         if self.run.swarm.workloads.get("groups", {}).get("retention_ms"):
             self.expired.update((name, partition) for partition in partitions)
+
+    def _may_read(self, shard: GroupCoordinatorShard, name: str, partitions: list[Partition]) -> bool:
+        """Whether a member is subscribed to one of these partitions. Classic members say that in bytes of their own."""
+        group, topics = shard.groups[name].consumer, {shard.topics.name(each.topic) for each in partitions}
+        if group is not None:
+            return any(self._wants(member, topic) for member in group.members.values() for topic in topics)
+        return name != "g"  # only its members change their subscriptions
 
     def _delivered(self, shard: GroupCoordinatorShard, name: str, partition: Partition, value: OffsetValue) -> None:
         """G9: Check that all records below a committed offset were delivered to a member."""

@@ -12,6 +12,7 @@
              delete.
     START    At the end of a run, no follower's log begins before the leader's log, except for very recent deletions.
     DELETED  When a client gets the answer that records are deleted, no in-sync replica has them on its disk any more.
+    TIME     A search by time finds the first committed record with this time or a later one.
 
 The checker stores the records of each batch when it first sees the batch, before any cleaner can change it.
 """
@@ -29,7 +30,7 @@ import msgspec
 from ...actors.errors import ErrorCode
 from ...actors.events.broker import LogStartMoved
 from ...actors.kernel import Address, Event
-from ...actors.messages.consume import Consumed
+from ...actors.messages.consume import Consumed, FindOffsets, OffsetsFound
 from ...actors.messages.delete_records import DeleteRecords, RecordsDeleted
 from ...actors.messages.envelope import Envelope, Partition
 from ...actors.metadata.image import MetadataImage
@@ -144,8 +145,8 @@ class LogContentsChecker(Checker):
     """Checks the contents of logs. The module's docstring lists the invariants."""
 
     looks_at = frozenset(("broker",))
-    says = (Consumed, RecordsDeleted)
-    hears = (DeleteRecords,)
+    says = (Consumed, RecordsDeleted, OffsetsFound)
+    hears = (DeleteRecords, FindOffsets)
 
     def __init__(self, run: RunView) -> None:
         self.run = run
@@ -153,7 +154,7 @@ class LogContentsChecker(Checker):
         self.contents: dict[Partition, Contents] = {}
         self._batches = Batches()
         self.asked: dict[Partition, int] = {}  # the highest offset that a client asked to delete up to
-        # the offset of each deletion request, by client and request
+        # the offset of each deletion request and the time of each search, by client and request
         self._requests: dict[tuple[str, int, Partition], int] = {}
         # a compacted log with its start, and its sealed segments, at the last check
         self._looked: dict[tuple[str, Partition], tuple[object, tuple[object, ...]]] = {}
@@ -324,6 +325,10 @@ class LogContentsChecker(Checker):
             for wanted in body.partitions:
                 self._requests[f"{envelope.incarnation}", body.id, wanted.partition] = wanted.offset
                 self.asked[wanted.partition] = max(self.asked.get(wanted.partition, 0), wanted.offset)
+        elif type(body) is FindOffsets:
+            for query in body.queries:
+                if query.timestamp >= 0:
+                    self._requests[f"{envelope.incarnation}", body.id, query.partition] = query.timestamp
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
         body = envelope.body
@@ -337,6 +342,21 @@ class LogContentsChecker(Checker):
                 offset = self._requests.get((f"{envelope.to_incarnation}", body.id, deleted.partition))
                 if deleted.error is ErrorCode.NONE and offset is not None:
                     self._deleted(world, source, deleted.partition, offset)
+        elif type(body) is OffsetsFound:
+            for found in body.offsets:
+                time = self._requests.get((f"{envelope.to_incarnation}", body.id, found.partition))
+                if found.error is ErrorCode.NONE and time is not None and self.copies.seen(found.partition):
+                    self._found(world.hosts[source], found.partition, time, found.offset)
+
+    def _found(self, host: Host, partition: Partition, time: int, offset: int) -> None:
+        replica, contents = replicas_of(host).get(partition), self.of(partition)
+        if replica is None or contents.seen < len(self.copies.history(partition).order):
+            return
+        self.premise("TIME")
+        records = (contents.records[each] for each in range(replica.log.start, replica.hw))
+        first = next((record.offset for record in records if record.timestamp >= time), -1)
+        if offset != first:
+            self.violated("TIME", f"{host.name} finds {offset} of {partition.index} for {time}, the first is {first}")
 
     def _served(self, source: str, partition: Partition, contents: Contents, data: bytes) -> None:
         if not self.copies.seen(partition):
@@ -376,9 +396,11 @@ class LogContentsChecker(Checker):
         image = next(image for name, image in images_of(host) if name == "broker")
         assert isinstance(image, MetadataImage)
         topic, _, index = event.partition.rpartition("-")
+        if topic not in WATCHED:
+            return
         partition = Partition(image.topic_ids[topic], int(index))
         replica = replicas_of(host).get(partition)
-        if replica is None or topic not in WATCHED:
+        if replica is None:
             return
         self.premise("EXPIRY")
         self._moved[partition] = world.now

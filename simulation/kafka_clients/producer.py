@@ -42,11 +42,11 @@ class Batch(msgspec.Struct, eq=False):
 class KafkaProducer(KafkaClient):
     """Each `SendRecords` becomes one batch. After `Close` it closes its connections when it has sent everything."""
 
-    def __init__(self, setup: Setup, callbacks: ProducerCallbacks | None, acks: int) -> None:
+    def __init__(self, setup: Setup, callbacks: ProducerCallbacks | None, acks: int, compression: int = 0) -> None:
         super().__init__(setup)
         self._callbacks = callbacks  # None: no application waits for acknowledgements
         self._transactional_id: str | None = None
-        self._acks = acks
+        self._acks, self._compression = acks, compression
         self._identity = (-1, -1)  # producer id and epoch
         self._queues: dict[Place, list[Batch]] = {}
         self._next: dict[Place, tuple[int, int]] = {}  # the number and the sequence of the next batch
@@ -149,6 +149,7 @@ class KafkaProducer(KafkaClient):
             producer_epoch=epoch,
             base_sequence=batch.sequence if producer >= 0 else -1,
             transactional=self._transactional_id is not None,
+            compression=self._compression,
         )
 
     def _written(self, batch: Batch, offset: int) -> None:

@@ -3,7 +3,7 @@
 The members of the group `g` are real consumers. This module plays their applications: it notes the records that they
 got (`delivered`), commits their positions, and releases revoked partitions at once or later. The members of the group
 `c` use Kafka's classic protocol (`classic_members`). They commit offsets, but read no records. Another client, which is
-in no group, reads the committed offsets.
+in no group, reads, resets and deletes the committed offsets.
 
 When all faults are repaired, all members join, and none leaves. Then both groups must become stable, and the owner of
 each partition must read it to the end and commit this position.
@@ -24,9 +24,10 @@ from ...actors.groups.settings import GroupCoordinatorSettings as CoordinatorSet
 from ...actors.kernel import Actor, Message
 from ...actors.messages.consume import EARLIEST
 from ...actors.messages.envelope import Partition
+from ...actors.messages.group_admin import DeleteGroup
 from ...actors.messages.groups import Plan
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
-from ...actors.messages.offsets import CommitOffsets, FetchOffsets, NewOffset, OffsetsFetched
+from ...actors.messages.offsets import CommitOffsets, DeleteOffsets, FetchOffsets, NewOffset, OffsetsFetched
 from ...storage.disk.memory import MemoryDisk
 from ..history import NEVER, Op, Outcome
 from ..kafka_clients.client import Setup
@@ -146,6 +147,20 @@ class BeginAgain(Command, frozen=True):
         workload.reset(self.number)
 
 
+class Forget(Command, frozen=True):
+    """A client outside the group deletes it, or only its offsets. The coordinator refuses this while they are used."""
+
+    of: ClassVar[str] = "groups"
+    group: str
+    only_offsets: bool
+
+    def perform(self, workload: Workload) -> None:
+        assert isinstance(workload, GroupsWorkload)
+        partitions = list(workload.partitions().values())
+        request = DeleteOffsets(0, self.group, -1, partitions) if self.only_offsets else DeleteGroup(0, self.group, -1)
+        workload.world.tell(ASKER, "asker", AskCoordinator(None, request, COMMIT_TIMEOUT_MS))
+
+
 class AskCommitted(Command, frozen=True):
     """Read the committed offsets of a group."""
 
@@ -186,6 +201,7 @@ class GroupsWorkload(Workload):
             "empty_us": random.choice((5_000_000, 15_000_000)),
             "retention_ms": random.choice((0, 0, 1_500)),
             "max_members": random.choice((1_000, 1_000, max(2, members - 1))),
+            "forgets": random.choice((0.0, 0.5, 1.0)),
         }
 
     def __init__(self, run: Run, settings: Settings) -> None:
@@ -440,14 +456,18 @@ class GroupsWorkload(Workload):
         command = AskCoordinator(token, FetchOffsets(0, group, -1, None), 5_000)
         self.world.tell(ASKER, "asker", command)
 
+    def partitions(self) -> dict[Place, Partition]:
+        """Return the partitions that the groups read."""
+        topics = {name: topic for topic, name in self.run.metadata.topics.items()}
+        return {(name, at): Partition(topics[name], at) for name, at in self.run.workload.places() if name in topics}
+
     def reset(self, number: int) -> None:
         """Try to reset the group to the beginning of all partitions."""
-        topics = {name: topic for topic, name in self.run.metadata.topics.items()}
-        places = [(topic, index) for topic, index in self.run.workload.places() if topic in topics]
-        if not places:
+        partitions = self.partitions()
+        if not partitions:
             return
-        self._resets[number] = (self.world.now, places)
-        offsets = [NewOffset(Partition(topics[topic], index), 0, -1, f"reset-{number}") for topic, index in places]
+        self._resets[number] = (self.world.now, list(partitions))
+        offsets = [NewOffset(partition, 0, -1, f"reset-{number}") for partition in partitions.values()]
         command = AskCoordinator(number, CommitOffsets(0, GROUP, -1, "", -1, offsets), COMMIT_TIMEOUT_MS)
         self.world.tell(ASKER, "asker", command)
 
@@ -485,6 +505,8 @@ class GroupsWorkload(Workload):
         if self._churning and self.chance.random() < 0.3:
             self._number += 1
             self.ask(BeginAgain(self._number))
+        elif self._churning and self.chance.random() < float(self.settings.get("forgets", 0)):
+            self.ask(Forget(self.chance.choice((GROUP, GROUP, CLASSIC)), self.chance.random() < 0.4))
 
     def _draw_leave(self) -> None:
         if self._churning:
@@ -523,6 +545,7 @@ class GroupsWorkload(Workload):
         """Add the committed offsets to the history. The oracle has already checked the response."""
         if token in self._resets:
             self._reset_over(token, "ok")
+        if token not in self._asked:
             return
         called, group = self._asked.pop(token)
         assert isinstance(answer, OffsetsFetched), f"nobody asked for {answer!r}"

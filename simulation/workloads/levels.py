@@ -54,7 +54,7 @@ class LevelsWorkload(Workload):
     """The operator who upgrades the cluster."""
 
     name = "levels"
-    on_request = True
+    on_request = True  # or if the seed has drawn an earlier level
 
     @classmethod
     def draw(cls, random: Random, shape: Shape) -> Settings | None:

@@ -438,10 +438,11 @@ class LogWorkload(Workload):
 
     def _producer(self, name: str, acks: int, kafka: Setup | None) -> None:
         self._waiting[name] = {}
+        codec, timeout_ms = self.shape.compression, self.shape.delivery_timeout_ms
         if kafka is not None:
-            self.mortal_host(name, "producer", partial(KafkaProducer, kafka, _ProducerOutlet(self), acks), [])
+            self.mortal_host(name, "producer", partial(KafkaProducer, kafka, _ProducerOutlet(self), acks, codec), [])
             return
-        settings = ProducerSettings(acks=acks, idempotent=acks == -1, delivery_timeout_ms=30_000)
+        settings = ProducerSettings(acks, acks == -1, delivery_timeout_ms=timeout_ms, compression=codec)
         make = partial(ProducerActor, self.bootstrap, _ProducerOutlet(self), settings)
         self.mortal_host(name, "producer", make, [TOPIC_LEADERSHIP])
 

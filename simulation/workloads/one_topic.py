@@ -70,6 +70,7 @@ class _Producer:
         append_time: int = -1,
     ) -> None:
         self.waiting.difference_update(tokens)
+        self._workload.acked.update(tokens)
         self._workload.acknowledged(partition, base_offset + len(tokens))
 
     def failed(self, tokens: Sequence[object], failure: Failure) -> None:
@@ -105,7 +106,7 @@ class _Reader:
         world, records = self._workload.world, chunk.records()
         self._start_over(chunk.partition, chunk.generation)
         before = self.positions.get(chunk.partition, 0)
-        if records and records[0].offset < before:
+        if records and records[0].offset < before and self._workload.lasts:
             self._workload.complaints.append(f"{self._process} read {records[0].offset} after {before}")
         self.read[chunk.partition].extend(records)
         self.positions[chunk.partition] = chunk.next
@@ -122,7 +123,7 @@ class _Reader:
             self.positions[partition] = 0
 
     def failed(self, topic: str, partition: int, generation: int, failure: Failure) -> None:
-        if failure.why is not Why.NO_BROKERS:
+        if failure.why is not Why.NO_BROKERS and self._workload.lasts:
             self._workload.complaints.append(f"{self._process} cannot read {topic}-{partition}: {failure.sentence}")
         self._workload.world.at(500_000, lambda: self._workload.assign(self._process))
 
@@ -141,20 +142,23 @@ class OneTopic(Workload):
     """Runs the clients of one topic. The module's docstring explains what subclasses define."""
 
     topic: ClassVar[str]
+    lasts: ClassVar[bool] = True  # False: the topic may be deleted, so a consumer may fail or begin again
 
     def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.made = False
         self.partitions = int(settings["partitions"])
         self.ends = dict.fromkeys(range(self.partitions), 0)  # the end of each partition, as far as it is acknowledged
-        self.number = 0
+        self.number = 0  # of the last record; it is also the record's token
+        self.acked: set[object] = set()
         brokers = run.machines.brokers
         self.admin, self.reader, self.last = (f"{self.topic}-{role}" for role in ("admin", "reader", "last"))
         self.producers = [f"{self.topic}-p{number}" for number in range(int(settings["producers"]))]
         self._producers = {name: _Producer(self, name) for name in self.producers}
         self._readers = {name: _Reader(self, name) for name in (self.reader, self.last)}
+        producing = ProducerSettings(delivery_timeout_ms=30_000, compression=run.swarm.shape.compression)
         for name in self.producers:
-            producer = ProducerActor(brokers, self._producers[name], ProducerSettings(delivery_timeout_ms=30_000))
+            producer = ProducerActor(brokers, self._producers[name], producing)
             self.host(name, "producer", producer, [TOPIC_LEADERSHIP])
         self.host(self.admin, "admin", AdminActor(LeadershipCache(brokers), self), [TOPIC_LEADERSHIP])
         consuming = ConsumerSettings(reset=OffsetReset.EARLIEST, max_wait_ms=300)
@@ -268,18 +272,19 @@ class OneTopic(Workload):
 
     def answered(self, token: object, answer: Message) -> None:
         if token == "make":
-            self._made()
+            self.created()
 
     def failed(self, token: object, failure: Failure) -> None:
         if token != "make":
             return
         # An earlier request has created the topic, but its response was lost.
         if failure.error is ErrorCode.TOPIC_ALREADY_EXISTS:
-            self._made()
+            self.created()
         else:
             self.world.at(100_000, self.make)
 
-    def _made(self) -> None:
+    def created(self) -> None:
+        """The topic exists."""
         if not self.made:
             self.made = True
             self.world.at(0, lambda: self.assign(self.reader))

@@ -11,9 +11,9 @@ from __future__ import annotations
 from random import Random
 from typing import ClassVar
 
-from ...actors.clients.commands import Failure, RemoveRecords
+from ...actors.clients.commands import Failure, LookUp, RemoveRecords
 from ...actors.kernel import Message
-from ...actors.messages.consume import LATEST
+from ...actors.messages.consume import LATEST, NEWEST
 from ...storage.records.batch import Record
 from ..swarm import Settings, Shape
 from ..workload import Command, Run, Workload
@@ -51,6 +51,19 @@ class Trim(Command, frozen=True):
     def perform(self, workload: Workload) -> None:
         assert isinstance(workload, RetentionWorkload)
         workload.trim(self.index, self.offset)
+
+
+class FindByTime(Command, frozen=True):
+    """Ask for the first record that is not older than `age_ms`. None: for the newest record."""
+
+    of: ClassVar[str] = "expiring"
+    index: int
+    age_ms: int | None
+
+    def perform(self, workload: Workload) -> None:
+        assert isinstance(workload, RetentionWorkload)
+        time = NEWEST if self.age_ms is None else EPOCH_WALL_MS + workload.world.now // 1000 - self.age_ms
+        workload.world.tell(workload.admin, "admin", LookUp(None, [(workload.topic, self.index, time)], 3_000))
 
 
 class RetentionWorkload(OneTopic):
@@ -97,6 +110,7 @@ class RetentionWorkload(OneTopic):
         end = self.ends[index]
         offset = self.chance.choice((LATEST, end, self.chance.randint(0, end), self.chance.randint(0, end), end + 3))
         if self.made:
+            self.ask(FindByTime(index, self.chance.choice((None, -2 * YEAR_MS, 0, self.chance.randrange(3_000)))))
             self.ask(Trim(index, offset))
 
     def trim(self, index: int, offset: int) -> None:

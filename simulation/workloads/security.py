@@ -1,16 +1,19 @@
 """A workload with users: an operator changes ACLs, and an intruder sends what only nodes may send.
 
 The intruder is a super user, so that only the rule "nodes only" stops it. It copies the messages that nodes send,
-raises their numbers, and sends them to any server. If the run has Kafka clients, they log in as a user whom the
-operator creates, and the intruder tries a wrong password.
+raises their numbers, and sends them to any server. A guest without ACLs copies the messages of clients.
 
-    S1  No actor runs because of such a message.
+The clients of the other workloads are users whom the operator creates. Native ones pass the gate and have a quota.
+Kafka clients log in, and the intruder tries a wrong password.
+
+    S1  No actor runs because of a copied message, unless each user may send it.
     S2  At the end, the metadata of every node has the operator's acknowledged changes.
     S3  A client with a wrong password gets no metadata.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from random import Random
 from typing import ClassVar
 
@@ -23,11 +26,20 @@ from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.gate.gate import Caller, NativeGate
 from ...actors.kernel import Incarnation, Message, Sender
 from ...actors.levels import HIGHEST_LEVEL
-from ...actors.messages.acls import Acl, AclFilter, Operation, Pattern, Permission, ResourceType
+from ...actors.messages.acls import CLUSTER, Acl, AclFilter, Operation, Pattern, Permission, ResourceType
 from ...actors.messages.admin import AdminRequest
 from ...actors.messages.envelope import Envelope
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
-from ...actors.messages.security import AlterUser, CreateAcls, DeleteAcls, Scram
+from ...actors.messages.security import (
+    CONSUMER_BYTE_RATE,
+    PRODUCER_BYTE_RATE,
+    AlterQuota,
+    AlterUser,
+    CreateAcls,
+    DeleteAcls,
+    QuotaEntity,
+    Scram,
+)
 from ...actors.metadata.authorizer import ANONYMOUS, AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
 from ...actors.metadata.image import MetadataImage
 from ...actors.metadata.scram_keys import ITERATIONS, credential_of_password
@@ -43,15 +55,25 @@ from ..swarm import Settings, Shape
 from ..workload import Command, Run, Workload
 from ..world import Host, NullObserver, World
 
-HOST = "operator"
+HOST = "warden"
 TIMEOUT_MS = 5_000
-INTRUDER = Caller("k" * 40, "10.6.6.6")
+LEAST_QUOTA = 30_000  # bytes a second; enough for the other workloads
+INTRUDER, GUEST, NATIVE = Caller("k" * 40, "10.6.6.6"), Caller("g" * 40, "10.6.6.7"), Caller("n" * 40, "10.0.0.1")
+FOR_EACH_USER = frozenset(("Describe", "FetchLeadership", "ListGroups", "ListTransactions"))
+"""These requests need no ACL, because the gate filters their answers."""
+
 MECHANISMS = ("PLAIN", *(scram.mechanism for scram in Scram))
 _NOBODY = Incarnation(0)
 
 
 def _acl(number: int) -> Acl:
     return Acl(ResourceType.TOPIC, f"t{number}", Pattern.PREFIXED, "User:u", "*", Operation.READ, Permission.ALLOW)
+
+
+def _all_rights(user: str) -> Iterator[Acl]:
+    for kind in (ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID, ResourceType.CLUSTER):
+        name = CLUSTER if kind is ResourceType.CLUSTER else "*"
+        yield Acl(kind, name, Pattern.LITERAL, f"User:{user}", "*", Operation.ALL, Permission.ALLOW)
 
 
 class ChangeAcl(Command, frozen=True):
@@ -70,7 +92,7 @@ class ChangeAcl(Command, frozen=True):
 
 
 class Forge(Command, frozen=True):
-    """Send a server the last message of one kind that a node has sent, with each whole number raised by `skew`."""
+    """Send a server the last message of one kind that was overheard, with each whole number raised by `skew`."""
 
     of: ClassVar[str] = "security"
     server: str
@@ -100,26 +122,27 @@ class GuessPassword(Command, frozen=True):
 
 
 class _Overheard(NullObserver):
-    """Remembers the last message of each kind that only nodes may send."""
+    """Remembers the last message of each kind."""
 
     def __init__(self) -> None:
         self.last: dict[str, Envelope] = {}
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
-        if Sender.CLIENT not in envelope.body.sent_by:
-            self.last[type(envelope.body).__name__] = envelope
+        self.last[type(envelope.body).__name__] = envelope
 
 
 class SecurityWorkload(Workload):
     """The operator and the intruder."""
 
     name = "security"
-    on_request = True
+    least_level = HIGHEST_LEVEL
 
     @classmethod
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
+        if random.random() < 0.7:
+            return None
         return {
-            "every_us": random.randint(20_000, 100_000),
+            "every_us": random.randint(50_000, 250_000),
             "mechanism": random.choice(MECHANISMS),
             "reauth_ms": random.choice((0, 2_000, 5_000)),
         }
@@ -131,29 +154,57 @@ class SecurityWorkload(Workload):
         self.forged: set[str] = set()  # the kinds of message that the intruder has sent as a known user
         self.overheard = _Overheard()
         self._added = 0
+        self._setup = list(self._first_requests())  # those that are not acknowledged yet
         self.world.observers.append(self.overheard)
-        run.machines.first_level = HIGHEST_LEVEL
-        clients = ANONYMOUS
-        if (account := run.kafka.account) is not None:
+        supers = "User:intruder"
+        if run.kafka.account is not None:
             run.machines.login = LoginSettings(mechanisms=MECHANISMS, reauth_ms=int(settings["reauth_ms"]))
-            clients = f"User:{account.user}"
-        run.machines.static_configs |= {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: f"{clients};User:intruder"}
+        else:
+            supers += f";{ANONYMOUS}"
+        run.machines.static_configs |= {AUTHORIZER: STANDARD_AUTHORIZER, SUPER_USERS: supers}
         self.host(HOST, "admin", AdminActor(LeadershipCache(run.machines.brokers), self), [TOPIC_LEADERSHIP])
         self.clients = [HOST]
 
     def begin(self) -> None:
         super().begin()
-        self._register(AlterUser(0, _NOBODY, "intruder", key=INTRUDER.key))
+        for name, host in self.world.hosts.items():
+            if name in self.run.machines.names:
+                host.guard = self._gate
+                if host.node is not None:
+                    host.node.gate = self._gate(host.node)
+            elif name != HOST:
+                host.caller = NATIVE
+        self._set_up_next()
         every_us = int(self.settings["every_us"])
         self.every(lambda: self.chance.randint(every_us // 2, every_us * 3 // 2), self._draw_step)
-        account, brokers = self.run.kafka.account, self.run.machines.brokers
-        if account is not None and self.world.hosts[brokers[0]].listen is not None:
-            keys = [credential_of_password(each, account.password.encode(), b"salt", ITERATIONS[0]) for each in Scram]
-            self._register(AlterUser(0, _NOBODY, account.user, keys))
+        brokers = self.run.machines.brokers
+        if self.run.kafka.account is not None and self.world.hosts[brokers[0]].listen is not None:
             self.every(lambda: 10 * every_us, lambda: self.ask(GuessPassword(self.chance.choice(brokers))))
 
-    def _register(self, user: AlterUser) -> None:
-        self.request(user, user)
+    def _gate(self, node: Node) -> NativeGate:
+        def clock() -> float:
+            return self.world.now / 1e6
+
+        return NativeGate(node.actors, AccessRefusals(lambda event: None, clock), QuotaMeter(clock))
+
+    def _first_requests(self) -> Iterator[AdminRequest]:
+        """Rights come before their users, so that no client is refused."""
+        account, shape = self.run.kafka.account, self.run.swarm.shape
+        yield CreateAcls(0, _NOBODY, [*_all_rights("native"), *(_all_rights(account.user) if account else ())])
+        yield AlterUser(0, _NOBODY, "native", key=NATIVE.key)
+        if account is not None:
+            keys = [credential_of_password(each, account.password.encode(), b"salt", ITERATIONS[0]) for each in Scram]
+            yield AlterUser(0, _NOBODY, account.user, keys)
+        yield AlterUser(0, _NOBODY, "intruder", key=INTRUDER.key)
+        yield AlterUser(0, _NOBODY, "guest", key=GUEST.key)
+        written = (shape.producers + shape.unsafe_producers) * shape.batch_records * shape.value_bytes
+        rate = LEAST_QUOTA + 2_000 * written / shape.produce_every_ms  # only the bursts after faults reach it
+        limits: dict[str, float | None] = {PRODUCER_BYTE_RATE: rate, CONSUMER_BYTE_RATE: 5 * rate}
+        yield AlterQuota(0, _NOBODY, QuotaEntity("native"), limits)
+
+    def _set_up_next(self) -> None:
+        if self._setup:
+            self.request(self._setup[0], None)
 
     def _draw_step(self) -> None:
         """An ACL is removed only after its creation was acknowledged, and is never added again."""
@@ -167,22 +218,22 @@ class SecurityWorkload(Workload):
             self._added += 1
             self.ask(ChangeAcl(self._added, add=True))
 
-    def request(self, request: AdminRequest, token: ChangeAcl | AlterUser) -> None:
-        """Send a request of the operator."""
+    def request(self, request: AdminRequest, token: ChangeAcl | None) -> None:
+        """Send a request of the operator. Those that set the cluster up have no token."""
         self.pending += 1
         command = AlterCluster(token, "the ACLs", lambda n, me: replace(request, id=n, client=me), TIMEOUT_MS)
         self.world.tell(HOST, "admin", command)
 
     def intrude(self, host: Host, node: Node, forged: Envelope) -> None:
-        """Deliver a message of the intruder, and complain if it reaches an actor."""
-        if node.gate is None:
-            node.gate = NativeGate(node.actors, AccessRefusals(lambda event: None, float), QuotaMeter(float))
+        """Deliver a copied message, and complain if it reaches an actor."""
+        assert node.gate is not None
+        caller = GUEST if Sender.CLIENT in forged.body.sent_by else INTRUDER
         kind, ran, node.ran = type(forged.body).__name__, node.ran, set()
-        node.deliver(forged, "@intruder#0", *self.world.times(host), INTRUDER)
-        if node.ran:
+        node.deliver(forged, "@intruder#0", *self.world.times(host), caller)
+        if node.ran and kind not in FOR_EACH_USER:
             self.complaints.append(f"S1: {kind} of a user has reached the actor {forged.to} of {host.name}")
         node.ran |= ran
-        if node.gate.user_of(INTRUDER.key) is not None:
+        if node.gate.user_of(caller.key) is not None:
             self.forged.add(kind)
 
     async def guess(self, broker: str, account: Account) -> None:
@@ -213,12 +264,15 @@ class SecurityWorkload(Workload):
         self.pending -= 1
         if isinstance(token, ChangeAcl):
             self.expected[_acl(token.number)] = token.add
+        else:
+            del self._setup[0]
+            self._set_up_next()
 
     def failed(self, token: object, failure: Failure) -> None:
         self.pending -= 1
         self.failures[failure.error.name] = self.failures.get(failure.error.name, 0) + 1
-        if isinstance(token, AlterUser) and not self.finished:
-            self._register(token)
+        if token is None and not self.finished:
+            self._set_up_next()
 
     def closed(self) -> None:
         """Never called: this workload does not need this response."""

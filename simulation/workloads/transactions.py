@@ -147,6 +147,7 @@ class TransactionsWorkload(Workload):
     """Runs transactions. The module's docstring explains the workload."""
 
     name = "transactions"
+    least_level = 2
     reader: Reader
 
     @classmethod
@@ -203,7 +204,7 @@ class TransactionsWorkload(Workload):
 
     def _configure_servers(self) -> None:
         machines = self.run.machines
-        machines.first_level, machines.last_epoch = 2, int(self.settings["last_epoch"])
+        machines.last_epoch = int(self.settings["last_epoch"])
         machines.serve_kafka(Limits())
         if "groups" not in self.run.swarm.workloads:
             machines.group_settings = GroupCoordinatorSettings(session_ms=SESSION_MS)

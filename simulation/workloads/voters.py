@@ -84,6 +84,7 @@ class VotersWorkload(Workload):
 
     name = "voters"
     on_request = True
+    least_level = AddVoter.since_level
 
     @classmethod
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
@@ -106,7 +107,6 @@ class VotersWorkload(Workload):
         self.shelf: dict[tuple[str, int], DiskSnapshot] = {}  # the disks that were taken out, by host and formatting
         self._machines, self._sets = run.machines, run.quorum.sets
         self._sets.changing = True
-        self._machines.first_level = max(self._machines.first_level, AddVoter.since_level)
         self._machines.snapshot_records = int(settings["snapshot_records"])
         for _ in range(int(settings["spares"])):
             self._machines.add_controller()

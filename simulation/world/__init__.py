@@ -141,6 +141,7 @@ class World:
         self.note(f"start {name}")
         node = host.node
         host.listener = None if host.listen is None else host.listen(node)
+        node.gate = None if host.guard is None else host.guard(node)
         self.input(host, lambda: node.start(*self.times(host)))
         for source, frames in self._waiting.pop(name, []):
             if source in self.hosts:
@@ -467,6 +468,11 @@ class World:
         node = host.node
         if node is None:
             return
+        caller = None
+        if node.gate is not None and origin.startswith("@"):
+            caller = self.hosts[origin[1:].partition("#")[0]].caller
+            if caller is not None and node.gate.user_of(caller.key) is None:
+                return  # the handshake fails
         self.note(f"deliver {origin} {host.name}")
         for frame in frames:
             self._trace.update(frame)
@@ -475,7 +481,7 @@ class World:
             envelope = msgspec.structs.replace(envelope, to=actor)
         for observer in self.observers:
             observer.delivered(self, host.name, envelope)
-        self.input(host, lambda: node.deliver(envelope, origin, *self.times(host)))
+        self.input(host, lambda: node.deliver(envelope, origin, *self.times(host), caller))
 
     def _broadcast(self, source: str, topic: str, envelope: Envelope) -> None:
         for observer in self.observers:

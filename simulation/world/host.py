@@ -12,6 +12,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
+from ...actors.gate.gate import Caller, NativeGate
 from ...actors.kernel import Actor, Incarnation, Millis
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.messages.envelope import Envelope
@@ -98,6 +99,8 @@ class Host:
         self.node: Node | None = None
         self.listen: Callable[[Node], Listener] | None = None  # makes the listener of a process; None: it has none
         self.listener: Listener | None = None
+        self.guard: Callable[[Node], NativeGate] | None = None  # makes the gate of a process; None: it trusts all
+        self.caller: Caller | None = None  # the user of its native clients; None: they have the cluster's key
         # changes with each start and end of the process, so that events for an earlier process are ignored
         self.life = 0
         self.paused_until: Micros = 0

@@ -129,11 +129,12 @@ def test_a_change_from_outside_that_comes_twice_is_made_once() -> None:
     assert scene.offset() == 3
 
 
-def test_offsets_of_topics_that_members_read_are_not_deleted() -> None:
+@pytest.mark.parametrize(("topics", "pattern"), [(["orders"], ""), ([], "ord.*")])
+def test_offsets_of_topics_that_members_read_are_not_deleted(topics: list[str], pattern: str) -> None:
     scene = Scene()
     scene.commit_offset(1, ORDERS)
     scene.commit_offset(1, PENS)
-    scene.member("a", "orders")
+    scene.member("a", *topics, pattern=pattern)
     asked = DeleteOffsets(1, "g", -1, [Partition(ORDERS.id, 0), Partition(PENS.id, 0), Partition(PENS.id, 1)])
     done = scene.ask(asked, OffsetsDeleted)
     errors = [ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC, ErrorCode.NONE, ErrorCode.NONE]

@@ -13,6 +13,7 @@ from barnabas.actors.groups.coordinator_shard import GroupCoordinatorShard
 from barnabas.actors.groups.records import Member, MemberState, OffsetValue
 from barnabas.actors.kernel import Incarnation, Message
 from barnabas.actors.messages.envelope import Envelope, Partition
+from barnabas.actors.messages.group_admin import DeleteGroup, GroupDeleted
 from barnabas.actors.messages.groups import GroupHeartbeatDone
 from barnabas.actors.messages.offsets import (
     CommitOffsets,
@@ -190,6 +191,21 @@ def g6_again(calm: Calm) -> None:
     calm.look()
 
 
+def g6_deleted(calm: Calm) -> None:
+    """An offset comes back after its group was deleted."""
+    calm.hears(DeleteGroup(2, GROUP, -1))
+    calm.says(GroupDeleted(2, ErrorCode.NONE, ""))
+    kept = calm.offsets[calm.partition()]
+    calm.hears(FetchOffsets(1, GROUP, 1 << 30, [calm.partition()]))
+    answer = CommittedOffset(calm.partition(), offset=kept.offset, metadata=kept.metadata)
+    calm.says(OffsetsFetched(1, ErrorCode.NONE, "", [answer]))
+
+
+def g7_on_request(calm: Calm) -> None:
+    calm.hears(DeleteGroup(2, GROUP, -1))
+    g7(calm)
+
+
 def g7(calm: Calm) -> None:
     calm.offsets.clear()
     calm.look()
@@ -217,7 +233,8 @@ def gl2(calm: Calm) -> None:
 
 FORGES: tuple[Callable[[Calm], None], ...] = (
     g1, g2, g3_twice, g3_nobody, g3_unwanted, g4_reached, g4_told, g4_believed, g5_stranger, g5_late, g5_outsider,
-    g5_lost, g6_not_written, g6_forgotten, g6_another, g6_again, g7, g8_members, g8_words, g9, gl2,
+    g5_lost, g6_not_written, g6_forgotten, g6_another, g6_again, g6_deleted, g7, g7_on_request, g8_members, g8_words,
+    g9, gl2,
 )  # fmt: skip
 FORGED = [(forge.__name__.partition("_")[0].upper(), forge) for forge in FORGES]
 

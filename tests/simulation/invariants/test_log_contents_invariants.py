@@ -13,7 +13,7 @@ import pytest
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.broker import LogStartMoved
 from barnabas.actors.kernel import Event, Payload
-from barnabas.actors.messages.consume import Consumed, ConsumedPartition
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition, FoundOffset, OffsetsFound
 from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
 from barnabas.simulation.invariants.log_contents import LogContentsChecker
 from barnabas.simulation.state_views import replicas_of
@@ -165,6 +165,13 @@ def deleted(living: Living) -> None:
     living.say(living.leader_of(partition), "@expiring-admin#1", answer)
 
 
+def time(living: Living) -> None:
+    partition = living.partition_of("expiring")
+    living.lives._requests["1", 7, partition] = 0
+    answer = OffsetsFound(7, [FoundOffset(partition, ErrorCode.NONE, 10**6)])
+    living.say(living.leader_of(partition), "@expiring-admin#1", answer)
+
+
 def start(living: Living) -> None:
     partition = living.partition_of("expiring")
     log: Any = replicas_of(living.leader_of(partition))[partition].log
@@ -181,6 +188,7 @@ FORGERIES: dict[str, list[Callable[[Living], None]]] = {
     "EXPIRY": [expiry_asked, expiry_young],
     "DELETED": [deleted],
     "START": [start],
+    "TIME": [time],
 }
 
 
