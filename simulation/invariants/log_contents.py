@@ -325,10 +325,8 @@ class LogContentsChecker(Checker):
             for wanted in body.partitions:
                 self._requests[f"{envelope.incarnation}", body.id, wanted.partition] = wanted.offset
                 self.asked[wanted.partition] = max(self.asked.get(wanted.partition, 0), wanted.offset)
-        elif type(body) is FindOffsets:
-            for query in body.queries:
-                if query.timestamp >= 0:
-                    self._requests[f"{envelope.incarnation}", body.id, query.partition] = query.timestamp
+        elif type(body) is FindOffsets and len(body.queries) == 1 and (query := body.queries[0]).timestamp >= 0:
+            self._requests[f"{envelope.incarnation}", body.id, query.partition] = query.timestamp
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
         body = envelope.body
