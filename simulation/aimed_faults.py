@@ -21,8 +21,9 @@ from ..actors.kernel import Address, Event
 from ..actors.messages.envelope import Envelope
 from ..storage.disk.interface import Generation
 from .fault import Fault, Micros
+from .moves.disks import DiskFull
 from .moves.network import Cut
-from .moves.processes import Crash, Pause, PowerLoss
+from .moves.processes import Crash, KillWithin, Pause, PowerLoss, Stopped
 from .nemesis import Nemesis
 from .network import both_ways
 from .profiles import Profile
@@ -38,6 +39,7 @@ DOWN_US = (1_000, 20_000, 300_000, 300_000, 2_000_000)
 STARTING_US = (1_000, 5_000, 30_000)  # the latest time of a second fault after the restart
 ABSENT_US = (100_000, 1_000_000, 3_500_000)  # up to more than a session
 REST_US = (0, 0, 100_000, 1_000_000)  # after a fault has ended, so that the cluster gets to other sites
+KINDS = ("crash", "power", "power", "crash and power", "within", "stop", "full", "all", "isolate", "pause")
 
 _NUMBER = re.compile(r"[0-9a-f]{16,}|\d+")
 
@@ -93,7 +95,7 @@ class AimedFaults(NullObserver):
     def _faults(self, host: str) -> Iterator[tuple[Micros, Fault]]:
         random, nemesis = self._random, self._nemesis
         for_us = random.choice(DOWN_US)
-        match random.choice(("crash", "power", "power", "crash and power", "all", "isolate", "pause")):
+        match random.choice(KINDS):
             case "crash":
                 yield 0, Crash(host, for_us)
             case "power":
@@ -104,6 +106,12 @@ class AimedFaults(NullObserver):
                     for_us + random.randint(1, random.choice(STARTING_US)),
                     PowerLoss(host, for_us, random.getrandbits(32)),
                 )
+            case "within":
+                yield 0, KillWithin(host, random.randint(1, 4), random.random() < 0.5, random.getrandbits(32))
+            case "stop":
+                yield 0, Stopped(host)
+            case "full":
+                yield 0, DiskFull(host, random.choice((0, 100, 1_000)), random.choice(DOWN_US))
             case "all":
                 for name in nemesis.servers:
                     yield 0, PowerLoss(name, random.choice(DOWN_US), random.getrandbits(32))

@@ -265,8 +265,9 @@ class Simulation:
         for workload in workloads:
             workload.heal()
         well = Convergence(self)
-        wrong = self._works(well)
-        if self.options.faults and not wrong and MOVING.isdisjoint(self.workloads):
+        if wrong := self._works(well):
+            return wrong  # each later check would only wait for its limit too
+        if self.options.faults and MOVING.isdisjoint(self.workloads):
             wrong += self._works_while_a_fault_lasts(well)
         random = self.world.random("core")
         if self.options.faults and not wrong and somebody_leaves(self, random):
@@ -302,7 +303,6 @@ class Simulation:
         """Check that the remaining servers have an active controller, are registered and up to date, and accept writes.
         Return the failures.
         """
-        wrong = []
         # writes of other workloads do not prove that this workload's topics work
         goal = self.workload.acknowledged + LEAST_WORK
         for name, condition, limit_s in (
@@ -311,10 +311,10 @@ class Simulation:
             ("L3: not all nodes have the committed metadata", well.metadata_current, L3_S),
         ):
             if not self._until(condition, limit_s, seldom=True):
-                wrong.append(self._late(f"{name}: {well.quorum()}; {well.state()}", limit_s))
+                return [self._late(f"{name}: {well.quorum()}; {well.state()}", limit_s)]
         if not self._until(lambda: self.workload.acknowledged >= goal):
-            wrong.append(self._late(f"L5, L10: writes are not acknowledged: {well.state()}"))
-        return wrong
+            return [self._late(f"L5, L10: writes are not acknowledged: {well.state()}")]
+        return []
 
     def _works_while_a_fault_lasts(self, well: Convergence) -> list[str]:
         """In some runs, check that writes go on beside a broker that runs but cannot work. Return the failures."""

@@ -39,6 +39,8 @@ class Shape(msgspec.Struct, frozen=True):
     snapshot_records: int = 60  # between two snapshots of the metadata; few, so that most runs load snapshots
     compression: int = 0  # the codec of the producers, by its number in a batch
     delivery_timeout_ms: int = 30_000  # of native producers; with a short one they give records up, and go on
+    unsafe_acks: int = 1  # of every other unsafe producer; with -1 it is not idempotent, so it may repeat records
+    fetch_bytes: int = 1 << 20  # the limit of an answer to a native consumer
 
 
 class Times(msgspec.Struct, frozen=True):

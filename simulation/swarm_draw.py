@@ -165,6 +165,7 @@ def draw_aimed(seed: int, streams: Streams, profile: str) -> Swarm:
         segment_bytes=random.choice((1024, 4096)),
         producers=1,
         unsafe_producers=random.choice((0, 0, 1)),
+        fetch_bytes=random.choice((1 << 20, 2_000, 500)),
         consumers=1,
         produce_every_ms=PROFILES[profile].produce_every_ms,
         batch_records=6,  # the last phases wait for a number of records
@@ -207,6 +208,8 @@ def _shape(random: Random, usual: Random, *, clusters: bool) -> Shape:
         level=HIGHEST_LEVEL if usual.random() < NEW_CLUSTER else 1,
         compression=usual.choice(list(COMPRESSIONS.values())) if usual.random() < 0.5 else NO_COMPRESSION,
         delivery_timeout_ms=usual.choice((30_000, 30_000, 3_000, 700)),
+        unsafe_acks=usual.choice((1, -1)),
+        fetch_bytes=usual.choice((1 << 20, 1 << 20, 20_000)),
     )
 
 

@@ -43,6 +43,7 @@ class AckedBatch(NamedTuple):
 class _Request(msgspec.Struct, frozen=True):
     acks: int
     batches: dict[Partition, tuple[int, int]]  # partition -> count and crc
+    idempotent: bool = True
 
 
 class ClientsChecker(Checker):
@@ -76,11 +77,12 @@ class ClientsChecker(Checker):
         if type(body) is Produce:
             place = (envelope.sender, envelope.incarnation, target, body.id)
             if place not in self._requests:
-                batches = {}
+                batches, idempotent = {}, False
                 for batch in body.batches:
                     header = parse_header(batch.batch.data)
                     batches[batch.partition] = (header.count, header.crc)
-                self._requests[place] = _Request(body.acks, batches)
+                    idempotent |= header.producer_id >= 0
+                self._requests[place] = _Request(body.acks, batches, idempotent)
         elif type(body) is FindOffsets and not body.read_committed:  # `committed_reads` checks the others
             place = (envelope.sender, envelope.incarnation, target, body.id)
             asked = Counter(query.partition for query in body.queries)
@@ -129,6 +131,9 @@ class ClientsChecker(Checker):
             replica, leading = self.copies.closed[done.partition], copy.leading
         self.premise("P8")
         what = f"{source} acknowledged {done.base_offset}-{end} of {_name(done.partition)}"
+        if leading is None and not request.idempotent and copy is not None:
+            self._handed_over(copy, done, count, crc, what)
+            return
         if copy is None or leading is None or replica is None:
             self.violated("P8", f"{what}, which it does not lead")
         if end > replica.hw:
@@ -149,6 +154,12 @@ class ClientsChecker(Checker):
         if done.base_offset not in acked:
             self.acknowledged += 1
         acked[done.base_offset] = AckedBatch(done.base_offset, end, crc)
+
+    def _handed_over(self, copy: ReplicaLog, done: ProducedBatch, count: int, crc: int, what: str) -> None:
+        """A former leader acknowledges a batch when it has learnt that the next one has committed it."""
+        line = self.copies.history(copy.partition).committed.get(done.base_offset)
+        if self.copies.seen(copy.partition) and (line is None or (line.end - line.base, line.crc) != (count, crc)):
+            self.violated("P8", f"{what}, which it does not lead, and where {line} is committed")
 
     def _still_counts(self, world: World, member: int, partition: Partition) -> bool:
         """Whether this replica could be elected. With durability "os", a power failure may have taken a committed batch

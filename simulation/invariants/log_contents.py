@@ -169,9 +169,12 @@ class LogContentsChecker(Checker):
             found = self.contents[partition] = Contents()
         return found
 
+    def partition_of(self, topic: str, index: int) -> Partition:
+        return self._names[topic, index]
+
     def contents_of(self, topic: str, index: int) -> Contents:
         """Return the committed records of a partition, by the topic's name."""
-        return self.of(self._names[topic, index])
+        return self.of(self.partition_of(topic, index))
 
     # --- Contents ---
 

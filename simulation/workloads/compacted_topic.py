@@ -11,6 +11,7 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, ClassVar
 
+from ...actors.clients.consumer_callbacks import Chunk
 from ...storage.records.batch import Record
 from ..swarm import Settings
 from ..workload import Command, Workload
@@ -47,6 +48,16 @@ class Set(Command, frozen=True):
         workload.put(self.process, self.index, records)
 
 
+class ReadAgain(Command, frozen=True):
+    """Let the consumer go back to the beginning, where the log is compacted."""
+
+    of: ClassVar[str] = "table"
+
+    def perform(self, workload: Workload) -> None:
+        assert isinstance(workload, CompactedTopicWorkload)
+        workload.assign(workload.reader)
+
+
 class CompactedTopicWorkload(OneTopic):
     """Writes to a compacted topic. The module's docstring explains the workload."""
 
@@ -81,6 +92,24 @@ class CompactedTopicWorkload(OneTopic):
             **({"max.compaction.lag.ms": str(lag)} if (lag := settings.get("max_compaction_lag_ms")) else {}),
             "min.cleanable.dirty.ratio": str(settings["dirty_ratio"]),
         }
+
+    def begin(self) -> None:
+        super().begin()
+        self.every(lambda: self.chance.randrange(1_000_000, 5_000_000), self._draw_reading)
+
+    def _draw_reading(self) -> None:
+        if self.made:
+            self.ask(ReadAgain())
+
+    def fetched(self, chunk: Chunk, records: list[Record]) -> None:
+        """Check that the consumer has passed no record that compaction must keep."""
+        contents = self.lives.contents_of(self.topic, chunk.partition)
+        if contents.seen < len(self.run.copies.history(self.lives.partition_of(self.topic, chunk.partition)).order):
+            return
+        for offset in sorted({*range(chunk.first, chunk.next)} - {record.offset for record in records}):
+            record = contents.records.get(offset)
+            if record is not None and record.value is not None and contents.next(record) is None:
+                self.complaints.append(f"KEYS: a consumer of {self.topic}-{chunk.partition} has passed {record}")
 
     def draw_put(self, process: str) -> None:
         index, count = self.chance.randrange(self.partitions), self.chance.randint(1, 4)

@@ -43,7 +43,8 @@ from .group_asker import GroupAsker
 CLASSIC = "c"
 ASKER = "gasker"
 OURS = "t[0-9]+"
-"""A pattern that matches the topics of the first workload. The topics of other workloads are compacted or lose old
+PATTERNS = (OURS, r"^(?:t)\d{1,2}$", "(?i)T(0|[^a-z0]*?)", r"t\b.|t.")
+"""Patterns that match the topics of the first workload. The topics of other workloads are compacted or lose old
 records, so other checks apply to them.
 """
 
@@ -202,6 +203,7 @@ class GroupsWorkload(Workload):
             "retention_ms": random.choice((0, 0, 1_500)),
             "max_members": random.choice((1_000, 1_000, max(2, members - 1))),
             "forgets": random.choice((0.0, 0.5, 1.0)),
+            "modest": random.choice(("", "m2")),  # this member begins with only one topic
         }
 
     def __init__(self, run: Run, settings: Settings) -> None:
@@ -234,7 +236,7 @@ class GroupsWorkload(Workload):
         self._chance = self.world.random("workload/groups/members")
         self.static = {name for name in self.members if self._chance.random() < self.figure("static")}
         for name in self.members:
-            self._wants[name] = (list(self._topics), "")
+            self._wants[name] = (self._topics[: 1 if name == settings.get("modest") else None], "")
             if kafka := run.kafka.replacing(name):
                 self.world.add(name, partial(self._kafka, kafka), self._disk(name))
             else:
@@ -498,7 +500,9 @@ class GroupsWorkload(Workload):
             self.ask(Sleep(name, self.chance.choice((session // 2, session * 3 // 2, session * 3))))
         else:
             few = self.chance.sample(self._topics, self.chance.randint(1, len(self._topics)))
-            wanted = self.chance.choice((([], OURS), (sorted(few), ""), (list(self._topics), "")))
+            wanted = self.chance.choice(
+                (([], self.chance.choice(PATTERNS)), (sorted(few), ""), (list(self._topics), ""))
+            )
             self.ask(Read(name, *wanted))
 
     def _draw_reset(self) -> None:

@@ -1,6 +1,6 @@
 """The main workload: producers write to some topics, and consumers read them, while faults happen.
 
-Each producer sends unique values to chosen partitions, several at a time. Some producers are *unsafe* (acks 0 or 1),
+Each producer sends unique values to chosen partitions, several at a time. Some producers are *unsafe* (not idempotent),
 and their records may be lost. Consumers read all partitions from the beginning, and never stop. Another client
 regularly asks for the end offsets. The clients are the real client actors or models of Kafka's clients; this module
 only plays the applications. When all faults are repaired, one more consumer reads everything from the beginning to the
@@ -41,7 +41,7 @@ from ..history import Op, Outcome
 from ..kafka_clients.client import Setup
 from ..kafka_clients.consumer import KafkaConsumer
 from ..kafka_clients.producer import KafkaProducer
-from ..swarm import Settings
+from ..swarm import Settings, Shape
 from ..workload import Command, Run, Workload
 from ..world import Micros
 
@@ -239,8 +239,10 @@ class LogWorkload(Workload):
         self._counted = 0
         self.host("admin", "admin", AdminActor(LeadershipCache(self.bootstrap), _AdminOutlet(self)), [TOPIC_LEADERSHIP])
         for place, name in enumerate(self.producers):
-            acks = -1 if place < shape.producers else (place + 1) % 2
-            self._producer(name, acks, run.kafka.replacing(name))
+            safe = place < shape.producers
+            acks = -1 if safe else (place + 1) % 2
+            kafka = run.kafka.replacing(name)
+            self._producer(name, shape.unsafe_acks if acks == 1 and kafka is None else acks, kafka, idempotent=safe)
         for name in [*self.consumers, "asker"]:
             self._consumer(name, final=False)
         self.mortal = [*self.producers, *self.consumers]  # the clients whose process the nemesis may kill
@@ -436,13 +438,13 @@ class LogWorkload(Workload):
         for consumer in self.consumers:
             self.assign(consumer)
 
-    def _producer(self, name: str, acks: int, kafka: Setup | None) -> None:
+    def _producer(self, name: str, acks: int, kafka: Setup | None, *, idempotent: bool = False) -> None:
         self._waiting[name] = {}
         codec, timeout_ms = self.shape.compression, self.shape.delivery_timeout_ms
         if kafka is not None:
             self.mortal_host(name, "producer", partial(KafkaProducer, kafka, _ProducerOutlet(self), acks, codec), [])
             return
-        settings = ProducerSettings(acks, acks == -1, delivery_timeout_ms=timeout_ms, compression=codec)
+        settings = ProducerSettings(acks, idempotent, delivery_timeout_ms=timeout_ms, compression=codec)
         make = partial(ProducerActor, self.bootstrap, _ProducerOutlet(self), settings)
         self.mortal_host(name, "producer", make, [TOPIC_LEADERSHIP])
 
@@ -456,6 +458,7 @@ class LogWorkload(Workload):
                 self.world.at(0, lambda: self.assign(name))
             if kafka is not None:
                 return KafkaConsumer(kafka, callbacks)
-            return ConsumerActor(self.bootstrap, callbacks, ConsumerSettings(max_wait_ms=300))
+            limit = Shape().fetch_bytes if final else self.shape.fetch_bytes
+            return ConsumerActor(self.bootstrap, callbacks, ConsumerSettings(max_wait_ms=300, fetch_max_bytes=limit))
 
         self.mortal_host(name, "consumer", make, [] if kafka else [TOPIC_LEADERSHIP])

@@ -108,6 +108,7 @@ class _Reader:
         before = self.positions.get(chunk.partition, 0)
         if records and records[0].offset < before and self._workload.lasts:
             self._workload.complaints.append(f"{self._process} read {records[0].offset} after {before}")
+        self._workload.fetched(chunk, records)
         self.read[chunk.partition].extend(records)
         self.positions[chunk.partition] = chunk.next
         world.at(0, lambda: world.tell(self._process, "consumer", ChunksConsumed(chunk.size)))
@@ -161,7 +162,9 @@ class OneTopic(Workload):
             producer = ProducerActor(brokers, self._producers[name], producing)
             self.host(name, "producer", producer, [TOPIC_LEADERSHIP])
         self.host(self.admin, "admin", AdminActor(LeadershipCache(brokers), self), [TOPIC_LEADERSHIP])
-        consuming = ConsumerSettings(reset=OffsetReset.EARLIEST, max_wait_ms=300)
+        consuming = ConsumerSettings(
+            reset=OffsetReset.EARLIEST, max_wait_ms=300, fetch_max_bytes=run.swarm.shape.fetch_bytes
+        )
         for name, callbacks in self._readers.items():
             self.host(name, "consumer", ConsumerActor(brokers, callbacks, consuming), [TOPIC_LEADERSHIP])
         self.clients = [self.admin, self.reader, *self.producers]
@@ -182,6 +185,9 @@ class OneTopic(Workload):
     def look(self, index: int, records: list[Record], end: int) -> None:
         """Check the records that the last consumer got from a partition with this end offset."""
         raise NotImplementedError
+
+    def fetched(self, chunk: Chunk, records: list[Record]) -> None:
+        """Check the records that a consumer has just got."""
 
     # --- Phases ---
 

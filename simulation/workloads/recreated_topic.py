@@ -28,6 +28,7 @@ CONFIGS: tuple[dict[str, str], ...] = (
     {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.0"},
     {"retention.bytes": "1000"},
     {"message.timestamp.type": "LogAppendTime"},
+    {"message.timestamp.before.max.ms": "100"},
     {"segment.ms": "500", "flush.messages": "3"},
 )
 FOR_EVER_MS = 600_000
@@ -47,7 +48,7 @@ class Recreate(Command, frozen=True):
 
 
 class WriteNumbered(Command, frozen=True):
-    """Write some records with few keys. Their values are numbers that grow."""
+    """Write some records with few keys or none, which a compacted topic refuses. Their values are growing numbers."""
 
     of: ClassVar[str] = "recreated"
     process: str
@@ -57,7 +58,9 @@ class WriteNumbered(Command, frozen=True):
     def perform(self, workload: Workload) -> None:
         assert isinstance(workload, RecreatedTopicWorkload)
         numbers = range(workload.number + 1, workload.number + 1 + self.count)
-        workload.put(self.process, self.index, [Record(b"%d" % (n % 5), b"%40d" % n) for n in numbers])
+        workload.put(
+            self.process, self.index, [Record(b"%d" % (n % 5) if n % 23 else None, b"%40d" % n) for n in numbers]
+        )
 
 
 class RecreatedTopicWorkload(OneTopic):

@@ -17,11 +17,11 @@ import argparse
 import os
 import resource
 import sys
-from collections import Counter
-from collections.abc import Mapping, Sequence
-from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
+from collections import Counter, deque
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Executor, Future, ProcessPoolExecutor, wait
 from random import randrange
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from branches import print_branches
 from mutations import draw
@@ -36,51 +36,76 @@ MEMORY = 4 << 30  # of a process: a mutation may allocate without end
 Changes = Mapping[str, Sequence[Change]]
 
 
-class Sweep(NamedTuple):
-    """The runs of one seed."""
-
-    clean: Report
-    changed: dict[str, Report]
-
-
-def sweep(seed: int, ask: Ask, changes: Changes) -> Sweep:
-    """Run a seed as the code is, and then with each change that it reaches."""
-    resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
+def run_clean(seed: int, ask: Ask, changes: Changes) -> tuple[Report, set[str]]:
+    """Run a seed as the code is. Also return the names of the changes that it reaches."""
     with reached(changes) as names:
-        clean = run_seed(seed, ask)
-    changed = {}
-    for name in sorted(names) if clean.ok else ():
-        with applied(changes[name]):
-            changed[name] = run_seed(seed, ask)
-    return Sweep(clean, changed)
+        return run_seed(seed, ask), names
 
 
-def hunt(changes: Changes, titles: Mapping[str, str], arguments: argparse.Namespace) -> None:
-    """Print each change when a seed fails with it, and at last those that have survived."""
-    seeds, ask, living = iter(arguments.seeds), Ask(arguments.seconds), dict(changes)
-    runs, differed, count, cpu_s = Counter[str](), Counter[str](), 0, 0.0
-    running: set[Future[Sweep]] = set()
-    with ProcessPoolExecutor(arguments.jobs) as pool:
-        while True:
-            wanted = {name: change for name, change in living.items() if runs[name] < arguments.runs}
-            while wanted and len(running) < arguments.jobs and (seed := next(seeds, None)) is not None:
-                running.add(pool.submit(sweep, seed, ask, wanted))
-            if not running:
-                break
-            done, running = wait(running, return_when=FIRST_COMPLETED)
-            for clean, changed in (each.result() for each in done):
-                count, cpu_s = count + 1, cpu_s + clean.cpu_s
-                if not clean.ok:
-                    print(f"without a change, {clean.sentence()}", flush=True)
-                for name, report in changed.items():
-                    runs[name] += 1
-                    differed[name] += report.trace != clean.trace
-                    if not report.ok and living.pop(name, None):
-                        how = f"{report.broken} in seed {report.seed}, after {count} seeds and {cpu_s:.0f} s"
-                        print(f"caught {titles[name]}: {how}", flush=True)
-    for name in living:
-        print(f"SURVIVED {titles[name]}: reached by {runs[name]} seeds, changed {differed[name]} of them")
-    print(f"{len(changes) - len(living)} of {len(changes)} caught by {count} seeds, which take {cpu_s:.0f} processor s")
+def run_changed(seed: int, ask: Ask, change: Sequence[Change]) -> Report:
+    """Run a seed with one change."""
+    resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
+    with applied(change):
+        return run_seed(seed, ask)
+
+
+class Trial(NamedTuple):
+    """A change that a seed reaches."""
+
+    name: str
+    clean: Report
+    seeds: int  # so far
+    cpu_s: float  # that they take without a change
+
+
+class Hunt:
+    """Prints each change when a seed fails with it, and at last those that have survived."""
+
+    def __init__(self, changes: Changes, titles: Mapping[str, str], most_runs: int) -> None:
+        self._living, self._titles, self._most_runs = dict(changes), titles, most_runs
+        self._runs, self._differed = Counter[str](), Counter[str]()
+        self._trials: deque[Trial] = deque()
+        self._count, self._cpu_s = 0, 0.0
+
+    def run(self, seeds: Iterator[int], ask: Ask, jobs: int) -> None:
+        total = len(self._living)
+        running: dict[Future[Any], Trial | None] = {}
+        with ProcessPoolExecutor(jobs) as pool:
+            while True:
+                while len(running) < jobs and (started := self._start(pool, seeds, ask)):
+                    running.update([started])
+                if not running:
+                    break
+                for done in wait(running, return_when=FIRST_COMPLETED).done:
+                    if trial := running.pop(done):
+                        self._tried(trial, done.result())
+                    else:
+                        self._reached(*done.result())
+        for name in self._living:
+            print(f"SURVIVED {self._titles[name]}: {self._runs[name]} runs, {self._differed[name]} of them differed")
+        print(f"{total - len(self._living)} of {total} caught by {self._count} seeds, which take {self._cpu_s:.0f} s")
+
+    def _start(self, pool: Executor, seeds: Iterator[int], ask: Ask) -> tuple[Future[Any], Trial | None] | None:
+        wanted = {name: change for name, change in self._living.items() if self._runs[name] < self._most_runs}
+        while self._trials:
+            if (trial := self._trials.popleft()).name in wanted:
+                return pool.submit(run_changed, trial.clean.seed, ask, wanted[trial.name]), trial
+        seed = next(seeds, None) if wanted else None
+        return None if seed is None else (pool.submit(run_clean, seed, ask, wanted), None)
+
+    def _reached(self, clean: Report, names: set[str]) -> None:
+        self._count, self._cpu_s = self._count + 1, self._cpu_s + clean.cpu_s
+        if clean.ok:
+            self._trials.extend(Trial(name, clean, self._count, self._cpu_s) for name in sorted(names))
+        else:
+            print(f"without a change, {clean.sentence()}", flush=True)
+
+    def _tried(self, trial: Trial, report: Report) -> None:
+        self._runs[trial.name] += 1
+        self._differed[trial.name] += report.trace != trial.clean.trace
+        if not report.ok and self._living.pop(trial.name, None):
+            how = f"{report.broken} in seed {report.seed}, after {trial.seeds} seeds and {trial.cpu_s:.0f} s"
+            print(f"caught {self._titles[trial.name]}: {how}", flush=True)
 
 
 def main() -> None:
@@ -95,9 +120,9 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", metavar="NAME", help="the numbers of mutations, or the names of faults")
     parser.add_argument("--runs", type=int, default=sys.maxsize, help="give a change up after so many runs with it")
     arguments = parser.parse_args()
-    arguments.seeds = fresh_seeds(arguments.fresh)
+    seeds = fresh_seeds(arguments.fresh)
     if arguments.measure == "branches":
-        print_branches(arguments.seeds, arguments.seconds, arguments.jobs)
+        print_branches(seeds, arguments.seconds, arguments.jobs)
         return
     changes, titles = OWN_FAULTS, {name: name for name in OWN_FAULTS}
     if arguments.measure == "mutations":
@@ -107,7 +132,8 @@ def main() -> None:
         titles = {name: f"{name} {each.sentence}" for name, each in drawn.items()}
     if unknown := {*(arguments.only or ())} - changes.keys():
         parser.error(f"--only takes {', '.join(changes)}, not {min(unknown)}")
-    hunt({name: changes[name] for name in arguments.only or changes}, titles, arguments)
+    hunt = Hunt({name: changes[name] for name in arguments.only or changes}, titles, arguments.runs)
+    hunt.run(iter(seeds), Ask(arguments.seconds), arguments.jobs)
 
 
 if __name__ == "__main__":
