@@ -483,6 +483,7 @@ class Broker(Actor):
             self.controlled_shutdown.synced(generation, ctx)
         else:
             self.cleaner.synced(ctx)
+            self.replica_manager.remove_retired(ctx)
         self._flush_replies(ctx)
 
     def _tell_logs_of_flush(self, ctx: Context) -> None:

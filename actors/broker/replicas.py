@@ -20,6 +20,7 @@ the old log may be back without its recovery point, but the cluster does not dep
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
@@ -125,6 +126,7 @@ class Replicas:
         self._read_errors: dict[PartitionKey, str] = {}  # errors of recovery jobs that `ensure` has not raised yet
         self.cache_budget = CacheBudget()
         self._jobs: set[str] = set()  # the directories of the logs that are being recovered
+        self._retired: deque[tuple[Generation, str]] = deque()  # directories to delete, after the flush of their names
         self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
         self._starts: dict[PartitionKey, int] = {}
@@ -147,7 +149,10 @@ class Replicas:
             directory = name.rstrip("/")
             key = key_of(directory)
             if directory.endswith(f"-{DELETED}") and name.endswith("/"):
-                _remove(directory, ctx)
+                try:
+                    self._retire(directory, directory.rpartition(".")[0], ctx)  # the last rename may not be durable
+                except StorageError:
+                    _remove(directory, ctx)
             if key is None or not name.endswith("/"):
                 continue
             self._jobs.add(directory)
@@ -282,19 +287,28 @@ class Replicas:
         ctx.emit(events.LogQuarantined(broker=self._broker, partition=name, directory=aside, cause=cause))
 
     def delete(self, partition: Partition, ctx: Context) -> None:
-        """Delete a replica whose topic is gone. Its directory is first renamed and then deleted; after a crash in
-        between, the next start completes this.
+        """Delete a replica whose topic is gone. Its directory is renamed now, and deleted by `remove_retired`. After a
+        crash in between, the next start completes this.
         """
         replica = self.open.pop(partition, None)
         if replica is None:
             return
         replica.close()
         key = _key(replica)
-        gone = retired_name(directory_of(*key), DELETED, ctx.random)
         if ctx.disk.list(replica.log.directory):
-            ctx.disk.rename(replica.log.directory, gone)
-            ctx.disk.delete(gone)
+            self._retire(replica.log.directory, directory_of(*key), ctx)
         self._forget(key)
+
+    def _retire(self, directory: str, name: str, ctx: Context) -> None:
+        gone = retired_name(name, DELETED, ctx.random)
+        self._retired.append((ctx.disk.rename(directory, gone), gone))
+
+    def remove_retired(self, ctx: Context) -> None:
+        """Delete the directories whose new names are durable. Before that, a power failure could leave a part of the
+        files under the old name, where they would look like a damaged log.
+        """
+        while self._retired and self._retired[0][0] <= ctx.disk.synced:
+            _remove(self._retired.popleft()[1], ctx)
 
     def set_aside(self, directory: str, ctx: Context) -> str:
         """Rename a damaged log, so that an administrator can examine it. Return the new name."""
@@ -414,7 +428,7 @@ class Replicas:
         for key in sorted(self.recovered_logs):
             gone = retired_name(directory_of(*key), STRAY if keep else DELETED, ctx.random)
             try:
-                ctx.disk.rename(directory_of(*key), gone)
+                renamed = ctx.disk.rename(directory_of(*key), gone)
             except StorageError as error:
                 if ctx.disk.failed is not None:
                     raise
@@ -424,7 +438,7 @@ class Replicas:
                 cause = "the metadata was recovered from a minority of the voters, and may have lost this replica"
                 ctx.emit(events.StrayLogSetAside(broker=self._broker, directory=gone, cause=cause))
             else:
-                _remove(gone, ctx)
+                self._retired.append((renamed, gone))
             removed.append(directory_of(*key))
         self.recovered_logs = {}
         return removed

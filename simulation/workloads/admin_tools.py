@@ -160,13 +160,20 @@ class AdminToolsWorkload(Workload):
         self.every(lambda: self.chance.randint(1, 2 * int(self.settings["every_us"])), self._draw_request)
 
     def _draw_request(self) -> None:
-        """Ask only coordinators that the run uses: a request would create their topic, whenever it comes."""
         kind = self.chance.choice(sorted(REQUESTS))
         position = self.chance.randrange(len(REQUESTS[kind]))
         request = REQUESTS[kind][position]
-        needs = "transactions" if isinstance(request, TransactionRequest) else "groups"
-        if not isinstance(request, GroupRequest | TransactionRequest) or needs in self.run.workloads:
+        if self._fits(request):
             self.ask(UseTool(kind, position))
+
+    def _fits(self, request: Message) -> bool:
+        """A coordinator that the run does not use would create its topic outside the fault budget. A broker of an
+        earlier release drops a query that it does not know.
+        """
+        if isinstance(request, GroupRequest | TransactionRequest):
+            return ("transactions" if isinstance(request, TransactionRequest) else "groups") in self.run.workloads
+        unknown = request.since_level > 1 or isinstance(request, AskAllCoordinators)
+        return isinstance(request, AdminRequest) or not (unknown and "levels" in self.run.workloads)
 
     def settled(self) -> bool:
         return not self.pending

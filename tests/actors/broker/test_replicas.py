@@ -195,11 +195,17 @@ def test_what_is_not_a_partition_is_left_alone() -> None:
     assert ctx.disk.list("") == ["notes-1", "stuff/"]
 
 
+def left(replicas: Replicas, ctx: Recording, prefix: str) -> list[str]:
+    """Return the names that remain on the disk after the next flush."""
+    flush_now(disk_of(ctx))
+    replicas.remove_retired(ctx)
+    return [name for name in ctx.disk.list("") if name.startswith(prefix)]
+
+
 def test_deletions_that_were_begun_are_finished() -> None:
     ctx = Recording()
     ctx.disk.append("orders-0.0123456789abcdef-delete/x", b"old")
-    recover(ctx)
-    assert ctx.disk.list("") == []
+    assert left(recover(ctx), ctx, "") == []
 
 
 # --- Opening ---
@@ -364,8 +370,26 @@ def test_a_deleted_topic_leaves_nothing() -> None:
     ctx = written("abc")
     replicas, _ = opened(ctx)
     replicas.delete(P0, ctx)
-    assert not [name for name in ctx.disk.list("") if name.startswith("orders")]
+    assert left(replicas, ctx, "orders") == []
     assert replicas.open == {}
+
+
+@pytest.mark.parametrize("killed", [False, True])
+def test_a_power_failure_during_a_deletion_leaves_the_whole_log_or_none(killed: bool) -> None:
+    """Found by seed 441223044652312: the rest of a log had no topic id, and kept the next one of its name offline."""
+    for seed in range(12):
+        ctx = written("abc")
+        replicas, _ = opened(ctx)
+        flush_now(disk_of(ctx))
+        files = ctx.disk.list("orders-0")
+        replicas.delete(P0, ctx)
+        if killed:
+            disk_of(ctx).crash()
+            replicas = recover(ctx)
+        replicas.remove_retired(ctx)
+        disk_of(ctx).chance(seed)
+        disk_of(ctx).power_loss()
+        assert ctx.disk.list("orders-0") in ([], files)
 
 
 def test_a_topic_with_the_longest_name_is_deleted() -> None:
@@ -373,15 +397,16 @@ def test_a_topic_with_the_longest_name_is_deleted() -> None:
     replicas, what = recover(ctx), image(name="x" * 249)
     replicas.ensure(what.partitions[P0], what, ctx)
     replicas.delete(P0, ctx)
-    assert not [name for name in ctx.disk.list("") if name.startswith("x")]
+    assert left(replicas, ctx, "x") == []
 
 
 def test_a_stray_log_with_the_longest_name_is_removed() -> None:
     ctx = Recording()
     what = image(name="x" * 249)
     recover(ctx).ensure(what.partitions[P0], what, ctx)
-    recover(ctx).remove_stray_logs(MetadataImage(), ctx)
-    assert not [name for name in ctx.disk.list("") if name.startswith("x")]
+    replicas = recover(ctx)
+    replicas.remove_stray_logs(MetadataImage(), ctx)
+    assert left(replicas, ctx, "x") == []
 
 
 @pytest.mark.parametrize("why", [DELETED, DAMAGED])
@@ -440,7 +465,7 @@ def test_strangers_are_removed_and_named() -> None:
     ctx = written("abc")
     replicas = recover(ctx)
     assert replicas.remove_stray_logs(MetadataImage(), ctx) == ["orders-0"]
-    assert not [name for name in ctx.disk.list("") if name.startswith("orders")]
+    assert left(replicas, ctx, "orders") == []
 
 
 def test_after_a_recovery_from_a_minority_strangers_are_kept_under_another_name() -> None:
