@@ -23,7 +23,7 @@ from ..storage.disk.interface import Generation
 from .fault import Fault, Micros
 from .moves.disks import DiskFull
 from .moves.network import Cut
-from .moves.processes import Crash, KillWithin, Pause, PowerLoss, Stopped
+from .moves.processes import ClientCrash, Crash, KillWithin, Pause, PowerLoss, Stopped
 from .nemesis import Nemesis
 from .network import both_ways
 from .profiles import Profile
@@ -39,6 +39,7 @@ DOWN_US = (1_000, 20_000, 300_000, 300_000, 2_000_000)
 STARTING_US = (1_000, 5_000, 30_000)  # the latest time of a second fault after the restart
 ABSENT_US = (100_000, 1_000_000, 3_500_000)  # up to more than a session
 REST_US = (0, 0, 100_000, 1_000_000)  # after a fault has ended, so that the cluster gets to other sites
+NEW_CLIENT = 0.25  # the share of the faults beside which a client starts again, and so takes its first steps
 KINDS = ("crash", "power", "power", "crash and power", "within", "stop", "full", "all", "isolate", "pause")
 
 _NUMBER = re.compile(r"[0-9a-f]{16,}|\d+")
@@ -95,6 +96,8 @@ class AimedFaults(NullObserver):
     def _faults(self, host: str) -> Iterator[tuple[Micros, Fault]]:
         random, nemesis = self._random, self._nemesis
         for_us = random.choice(DOWN_US)
+        if nemesis.mortal and random.random() < NEW_CLIENT:
+            yield 0, ClientCrash(random.choice(nemesis.mortal), random.choice(DOWN_US))
         match random.choice(KINDS):
             case "crash":
                 yield 0, Crash(host, for_us)

@@ -22,7 +22,7 @@ PROFILES = {
         (("changes", "tools"), ("changes", "recreated"), ("voters",), ("changes", "levels")),
     ),
     "replication": Profile(
-        r"replication|brokers?\.|epoch|^\w+ t#-#|^\w+ (expiring|recreated)|checkpoint",
+        r"replication|produce\.|brokers?\.|epoch|^\w+ t#-#|^\w+ (expiring|recreated)|checkpoint",
         ((), ("kafka",), ("changes",), ("expiring",), ("changes", "expiring"), ("recreated",)),
         produce_every_ms=40,
     ),

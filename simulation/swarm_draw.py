@@ -170,6 +170,7 @@ def draw_aimed(seed: int, streams: Streams, profile: str) -> Swarm:
         produce_every_ms=PROFILES[profile].produce_every_ms,
         batch_records=6,  # the last phases wait for a number of records
         value_bytes=random.choice((16, 200)),
+        rests_ms=random.choice((0, 0, 300, 2_000)),
         level=HIGHEST_LEVEL,
         snapshot_records=random.choice((3, 6, 12)),
     )

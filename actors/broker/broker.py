@@ -484,6 +484,10 @@ class Broker(Actor):
         else:
             self.cleaner.synced(ctx)
             self.replica_manager.remove_retired(ctx)
+            if self.roles.after_flush:
+                self.roles.pending.add(sorted(self.roles.after_flush), self.image)
+                self.roles.after_flush.clear()
+                ctx.set_timer(RolesTimer(), 0)
         self._flush_replies(ctx)
 
     def _tell_logs_of_flush(self, ctx: Context) -> None:

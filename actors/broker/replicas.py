@@ -101,6 +101,12 @@ class NamelessLog(StorageError):
     """A log has lost its topic id. The replica is offline until the id is back, or until others have its records."""
 
 
+class NameInUse(Exception):
+    """Try again after the next flush. Until then, a power failure could bring back the recovery point of an earlier log
+    with this name, and the new log would look damaged.
+    """
+
+
 class Collected(NamedTuple):
     """The new contents of the four checkpoint files, as far as this round has collected them."""
 
@@ -127,6 +133,7 @@ class Replicas:
         self.cache_budget = CacheBudget()
         self._jobs: set[str] = set()  # the directories of the logs that are being recovered
         self._retired: deque[tuple[Generation, str]] = deque()  # directories to delete, after the flush of their names
+        self._dropped_points: dict[PartitionKey, Generation] = {}  # the writes that removed them, until their flush
         self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
         self._starts: dict[PartitionKey, int] = {}
@@ -231,8 +238,10 @@ class Replicas:
 
     # --- Opening and closing ---
 
-    def ensure(self, state: PartitionState, image: MetadataImage, ctx: Context) -> Replica:
-        """Return the replica of this partition. Open its log or create a new one if necessary."""
+    def ensure(self, state: PartitionState, image: MetadataImage, ctx: Context, *, may_wait: bool = False) -> Replica:
+        """Return the replica of this partition. Open its log or create a new one if necessary. Raises `NameInUse` only
+        with `may_wait`.
+        """
         replica = self.open.get(state.partition)
         configs = image.configs(state.partition.topic)
         min_insync = image.min_insync(state)
@@ -262,6 +271,8 @@ class Replicas:
         ctx.disk.isolate(directory)
         if recovered is None:
             self._begin_anew(key, ctx.disk)
+            if may_wait and self._dropped_points.get(key, 0) > ctx.disk.synced:
+                raise NameInUse
         log = Log.open(ctx.disk, directory, topic_id, _settings(configs), recovered)
         if recovered is not None and recovered.truncated_bytes:
             name, cause = image.name(state.partition), "a write was not finished, or the newest records are damaged"
@@ -304,11 +315,17 @@ class Replicas:
         self._retired.append((ctx.disk.rename(directory, gone), gone))
 
     def remove_retired(self, ctx: Context) -> None:
-        """Delete the directories whose new names are durable. Before that, a power failure could leave a part of the
-        files under the old name, where they would look like a damaged log.
+        """After a flush, delete the directories whose new names are durable. Before that, a power failure could leave
+        a part of the files under the old name, where they would look like a damaged log.
         """
+        if self._dropped_points:
+            self._dropped_points = {key: at for key, at in self._dropped_points.items() if at > ctx.disk.synced}
         while self._retired and self._retired[0][0] <= ctx.disk.synced:
             _remove(self._retired.popleft()[1], ctx)
+            if not self._retired and self.recovered and (self._recovery_points or {}).keys() - set(self._living()):
+                # Now, so that a new log with one of these names seldom has to wait.
+                with suppress(DiskFull, OutOfDescriptors):
+                    self._drop_the_dead([RECOVERY_POINTS], ctx.disk)
 
     def set_aside(self, directory: str, ctx: Context) -> str:
         """Rename a damaged log, so that an administrator can examine it. Return the new name."""
@@ -402,20 +419,28 @@ class Replicas:
         Each file is written at least once, because the writes of an earlier process may only be in the page cache.
         """
         self._forget(key)
-        stale = [name for name in FILES if key in self._written_checkpoints.get(name, (key,))]
-        if not stale:
-            return
+        if stale := [name for name in FILES if key in self._written_checkpoints.get(name, (key,))]:
+            self._drop_the_dead(stale, disk)
+
+    def _drop_the_dead(self, names: list[str], disk: Disk) -> None:
+        """Write these checkpoint files without the logs that do not exist any more."""
         living = set(self._living())
         read = dict(
             zip(FILES, (self._recovery_points or {}, self._watermarks, self._starts, self._cleaned), strict=True)
         )
-        for name in stale:
+        for name in names:
             stored = self._written_checkpoints.get(name, read[name])
             left = {at: offset for at, offset in stored.items() if at in living}
-            write_offsets(disk, name, left)
+            generation = write_offsets(disk, name, left)
             self._written_checkpoints[name] = left
-        if RECOVERY_POINTS in stale:
-            self._recovery_points = dict(self._written_checkpoints[RECOVERY_POINTS])
+            if name == RECOVERY_POINTS:
+                self._points_written(dict(left), generation)
+
+    def _points_written(self, points: dict[PartitionKey, int], generation: Generation) -> None:
+        for key, point in (self._recovery_points or {}).items():
+            if point and key not in points:
+                self._dropped_points[key] = generation
+        self._recovery_points = points
 
     def remove_stray_logs(self, image: MetadataImage, ctx: Context) -> list[str]:
         """Delete directories of topics that are not in the metadata, after a grace period. Return their names.
@@ -507,7 +532,7 @@ class Replicas:
                 generation = write_offsets(disk, name, offsets)
                 self._written_checkpoints[name] = dict(offsets)
             if name == RECOVERY_POINTS:
-                self._recovery_points = points
+                self._points_written(points, generation)
         return generation
 
     def lower(self, replica: Replica, offset: int, disk: Disk) -> Generation | None:

@@ -33,7 +33,7 @@ from .isr_maintenance import IsrMaintenance
 from .offline_replicas import OfflineReplicas
 from .pending_roles import PendingRoles
 from .reads import Reads
-from .replicas import Replicas
+from .replicas import NameInUse, Replicas
 from .writes import Writes
 
 
@@ -72,6 +72,7 @@ class RoleChanges:
         touched: Callable[[Replica], None],
     ) -> None:
         self.pending = PendingRoles(me, at_once)
+        self.after_flush: set[Partition] = set()  # partitions whose logs can be created after the next flush
         self._me = me
         self._broker = broker
         self._advance = advance  # computes the high watermark of a leader again
@@ -91,6 +92,8 @@ class RoleChanges:
         """Apply the metadata of one partition. If this fails, the partition is taken offline on this broker."""
         try:
             self._reconcile(partition, ctx)
+        except NameInUse:
+            self.after_flush.add(partition)
         except PARTITION_ERRORS as error:
             self.failed(partition, error, ctx)
 
@@ -129,7 +132,7 @@ class RoleChanges:
         broker.offline_replicas.report(partition, ctx)
         if partition in broker.offline_replicas:
             return
-        replica = broker.replica_manager.ensure(state, broker.image, ctx)
+        replica = broker.replica_manager.ensure(state, broker.image, ctx, may_wait=True)
         self._touched(replica)  # what an earlier process wrote may only be in the page cache
         replica.log.date_segments(ctx.now)
         if replica.damaged:

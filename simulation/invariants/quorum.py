@@ -43,6 +43,7 @@ class _Seen(msgspec.Struct):
     claimed: int = 0  # the offset that the voter reported as flushed after the last input
     durable: int = 0  # the highest offset that the voter reported as flushed in its current log
     log: EpochLogView | None = None
+    raft: RaftView | None = None  # of the last process
     led: int = -1  # the last epoch that the current process led
     persisted: QuorumState = QuorumState()  # the flushed state, as last read from the disk
 
@@ -100,7 +101,11 @@ class QuorumChecker(Checker):
         if seen.log is not None and seen.log.recovery_point < seen.claimed:
             # The process died while it truncated its log. It had already lowered the offset that it reports as flushed.
             seen.durable = min(seen.durable, seen.log.recovery_point)
-        seen.life, seen.hw, seen.led, seen.log = host.life, 0, -1, None
+        if seen.raft is not None and seen.log is not None and seen.raft.leading and seen.raft.hw > self.true_hw:
+            # The leader died in the input in which it committed, perhaps after it had written a snapshot.
+            seen.durable = max(seen.durable, seen.log.recovery_point)
+            self._high_watermark(host, seen.raft, seen.log, seen)
+        seen.life, seen.hw, seen.led, seen.log, seen.raft = host.life, 0, -1, None, raft
         self.premise("R2")
         if raft.epoch < seen.shown:
             self.violated("R2", f"{host.name} restarted in epoch {raft.epoch}, it had spoken in {seen.shown} before")

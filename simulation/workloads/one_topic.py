@@ -47,9 +47,10 @@ def some_producers(random: Random) -> Settings | None:
     if random.random() < 0.7:
         return None
     return {
-        "partitions": random.choice((1, 1, 2)),
+        "partitions": random.choice((1, 2)),
         "producers": random.choice((1, 2)),
         "every_ms": random.choice((30, 60, 120)),
+        "fetch_bytes": random.choice((1 << 20, 3_000, 800)),
     }
 
 
@@ -162,9 +163,8 @@ class OneTopic(Workload):
             producer = ProducerActor(brokers, self._producers[name], producing)
             self.host(name, "producer", producer, [TOPIC_LEADERSHIP])
         self.host(self.admin, "admin", AdminActor(LeadershipCache(brokers), self), [TOPIC_LEADERSHIP])
-        consuming = ConsumerSettings(
-            reset=OffsetReset.EARLIEST, max_wait_ms=300, fetch_max_bytes=run.swarm.shape.fetch_bytes
-        )
+        limit = int(settings.get("fetch_bytes", run.swarm.shape.fetch_bytes))
+        consuming = ConsumerSettings(reset=OffsetReset.EARLIEST, max_wait_ms=300, fetch_max_bytes=limit)
         for name, callbacks in self._readers.items():
             self.host(name, "consumer", ConsumerActor(brokers, callbacks, consuming), [TOPIC_LEADERSHIP])
         self.clients = [self.admin, self.reader, *self.producers]

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from barnabas.actors.broker.log_directories import DAMAGED, DELETED, directory_of, key_of, retired_name
-from barnabas.actors.broker.replicas import NamelessLog, Replicas
+from barnabas.actors.broker.replicas import NameInUse, NamelessLog, Replicas
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Incarnation, JobDone
 from barnabas.actors.messages.envelope import Partition, TopicId
@@ -390,6 +390,20 @@ def test_a_power_failure_during_a_deletion_leaves_the_whole_log_or_none(killed: 
         disk_of(ctx).chance(seed)
         disk_of(ctx).power_loss()
         assert ctx.disk.list("orders-0") in ([], files)
+
+
+def test_a_new_log_waits_until_no_power_failure_can_give_it_the_recovery_point_of_the_last_one() -> None:
+    """Found by seed 172827239543732: the new log was set aside as damaged."""
+    ctx, what = written("abc"), image(OTHER)
+    replicas, _ = opened(ctx)
+    replicas.delete(P0, ctx)
+    [state] = what.partitions.values()
+    for _ in range(2):
+        with pytest.raises(NameInUse):
+            replicas.ensure(state, what, ctx, may_wait=True)
+    assert ctx.disk.list("orders-0") == []
+    left(replicas, ctx, "")
+    assert replicas.ensure(state, what, ctx, may_wait=True).log.end == 0
 
 
 def test_a_topic_with_the_longest_name_is_deleted() -> None:
