@@ -27,6 +27,7 @@ from .moves.processes import ClientCrash, Crash, KillWithin, Pause, PowerLoss, S
 from .nemesis import Nemesis
 from .network import both_ways
 from .profiles import Profile
+from .state_views import broker_of
 from .world import Host, NullObserver, World
 
 IN_PROFILE, OUTSIDE = 0.5, 0.03
@@ -112,7 +113,7 @@ class AimedFaults(NullObserver):
             case "within":
                 yield 0, KillWithin(host, random.randint(1, 4), random.random() < 0.5, random.getrandbits(32))
             case "stop":
-                yield 0, Stopped(host)
+                yield 0, Stopped(host) if broker_of(self._world.hosts[host]) else Crash(host, for_us)
             case "full":
                 yield 0, DiskFull(host, random.choice((0, 100, 1_000)), random.choice(DOWN_US))
             case "all":

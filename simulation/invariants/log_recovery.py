@@ -8,11 +8,12 @@ from typing import cast
 
 from ...actors.broker.log_directories import key_of
 from ...storage.checkpoint import LOG_STARTS, RECOVERY_POINTS, read_offsets
+from ...storage.log.leader_epochs import LeaderEpochCache
 from ...storage.log.log import Log
-from ...storage.log.recovery import RecoverLog
+from ...storage.log.recovery import EPOCH_CHECKPOINT, RecoverLog
 from ..oracle import Checker
 from ..state_views import replicas_of
-from ..world import World
+from ..world import Host, World
 
 
 class LogRecoveryChecker(Checker):
@@ -40,5 +41,17 @@ class LogRecoveryChecker(Checker):
                 stored, known = ({*aborts.overlapping(log.start, log.end)} for aborts in (first.aborts, log.aborts))
                 if not log.compacted and {one.marker_offset for one in stored} != {one.marker_offset for one in known}:
                     self.violated("REOPENED", f"{where} differs from its disk in the aborts {sorted(stored ^ known)}")
+                if log.end > log.start and (epochs := _stored_epochs(host, log)) != _epochs_of(log.epochs, log):
+                    self.violated("REOPENED", f"{where} has the epochs {log.epochs.entries}, its checkpoint {epochs}")
                 if first.end != second.end or first.epochs != second.epochs:
                     self.violated("REOPENED", f"{where} is recovered as {first}, and then as {second}")
+
+
+def _epochs_of(cache: LeaderEpochCache, log: Log) -> list[int]:
+    return [cache.epoch_at(max(header.base_offset, log.start)) for header in log.batches_from(log.start)]
+
+
+def _stored_epochs(host: Host, log: Log) -> list[int]:
+    """A recovery gets over a wrong checkpoint by reading the whole log, so its result would not show one."""
+    path = f"{log.directory}/{EPOCH_CHECKPOINT}"
+    return _epochs_of(LeaderEpochCache.decode(host.disk.read(path, 0, host.disk.size(path) or 0)), log)

@@ -31,7 +31,7 @@ def test_a_failure_says_all_that_is_needed_to_see_it_again(
 ) -> None:
     failed = simulate(4, 0.5, Options(settle=False))
     failed.violations.append("too few faults")
-    monkeypatch.setattr(command, "_one", lambda seed, ask: failed)
+    monkeypatch.setattr(command, "run_seed", lambda seed, ask: failed)
     words = ["simulate", "--seeds", "4:4", "--seconds", "20", "--jobs", "1", "--shapes", "usual"]
     assert main([*words, "--save", str(tmp_path)]) == 1
     out = capsys.readouterr().out

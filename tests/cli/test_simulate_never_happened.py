@@ -20,7 +20,7 @@ def test_fresh_seeds_end_with_what_none_of_them_has_reached(
     calm = simulate(1, 1, Options(shape=SHAPE, faults=False, workloads=(), settle=False))
     other = replace(calm, premises={"R9": 1}, happened={"Truncated": 1}, message_kinds=["EndTransaction"])
     reports = iter([calm, other] * 2)
-    monkeypatch.setattr(command, "_one", lambda seed, ask: next(reports))
+    monkeypatch.setattr(command, "run_seed", lambda seed, ask: next(reports))
     assert main(["simulate", "--fresh", "2", "--jobs", "1", "--json"]) == 0
     never = json.loads(capsys.readouterr().out)["never_happened"]
     assert {"R1", "R9", "T7"} & {*never["premises"]} == {"T7"}

@@ -19,8 +19,8 @@ SHAPE = Shape(partitions=1, producers=1, unsafe_producers=0, consumers=1, produc
 class Calm:
     """A running cluster without faults, and short names for its parts."""
 
-    def __init__(self, seed: int = 1, workloads: Collection[str] = (), shape: Shape = SHAPE) -> None:
-        self.sim = Simulation(seed, Options(shape=shape, faults=False, workloads=workloads))
+    def __init__(self, seed: int = 1, workloads: Collection[str] = (), shape: Shape = SHAPE, **figures: Any) -> None:
+        self.sim = Simulation(seed, Options(shape=shape, faults=False, workloads=workloads, figures=figures))
         self.sim.network.calm = True
         self.world = self.sim.world
         self.sim.start()

@@ -32,7 +32,7 @@ def test_the_replicas_of_a_deleted_topic_are_freed_without_the_collector(cluster
     cached_paths = unsynced.ancestors.cache_info().currsize
     cluster.world.tell("admin", "admin", AlterCluster("d", "orders", lambda n, me: DeleteTopic(n, me, "orders")))
     cluster.until(lambda: not any(map(cluster.replica, NODES)))
-    assert unsynced.ancestors.cache_info().currsize < cached_paths
+    cluster.until(lambda: unsynced.ancestors.cache_info().currsize < cached_paths)
     cluster.until(lambda: not any(part() for part in parts))
 
 

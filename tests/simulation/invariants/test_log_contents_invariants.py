@@ -15,6 +15,7 @@ from barnabas.actors.events.broker import LogStartMoved
 from barnabas.actors.kernel import Event, Payload
 from barnabas.actors.messages.consume import Consumed, ConsumedPartition, FoundOffset, OffsetsFound
 from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
+from barnabas.simulation.historic_bugs.bugs import FIGURES
 from barnabas.simulation.invariants.log_contents import LogContentsChecker
 from barnabas.simulation.state_views import replicas_of
 from barnabas.simulation.world import Host
@@ -30,7 +31,7 @@ class Living(Calm):
     """A cluster without faults, with the workloads about retention and compaction."""
 
     def __init__(self) -> None:
-        super().__init__(3, ("expiring", "table"))
+        super().__init__(3, ("expiring", "table"), table=FIGURES["table"] | {"delete_retention_ms": 3000})
         self.lives = next(c for c in self.sim.oracle.checkers if isinstance(c, LogContentsChecker))
 
     def until(self, what: Callable[[], bool]) -> None:
