@@ -17,14 +17,18 @@ def test_ten_seeds_in_a_row_have_each_profile_and_five_full_runs():
 @pytest.mark.parametrize("profile", PROFILES)
 def test_a_fault_follows_each_site_that_is_aimed_at(profile):
     assert parser().parse_args(["simulate", "--profile", profile]).profile == profile
-    report = simulate(1, 4, Options(profile=profile, weights={}, settle=False))
+    assert any(re.search(PROFILES[profile].sites, site) for seed in (1, 2, 3) for site in aimed_sites(seed, profile))
+
+
+def aimed_sites(seed, profile):
+    report = simulate(seed, 4, Options(profile=profile, weights={}, settle=False))
     assert report.violations == []
     notes = [line.split(maxsplit=2) for line in report.log]
     aims = [(float(time), *what.split(": ", 1)) for time, kind, what in notes if kind == "aim"]
-    assert any(re.search(PROFILES[profile].sites, site) for _, _, site in aims)
     for aimed, host, _ in aims:
         soon = [what for time, kind, what in notes if kind != "aim" and 0 < float(time) - aimed <= 0.011]
-        assert aimed > 3.98 or any(what.startswith(host) for what in soon)
+        assert aimed > 3.98 or any(what.removeprefix("isolate ").startswith(host) for what in soon)
+    return [site for _, _, site in aims]
 
 
 def test_the_schedule_of_an_aimed_run_plays_the_same_run():

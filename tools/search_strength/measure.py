@@ -103,7 +103,8 @@ class Hunt:
     def _tried(self, trial: Trial, report: Report) -> None:
         self._runs[trial.name] += 1
         self._differed[trial.name] += report.trace != trial.clean.trace
-        if not report.ok and self._living.pop(trial.name, None):
+        if not report.ok and trial.name in self._living:
+            del self._living[trial.name]
             how = f"{report.broken} in seed {report.seed}, after {trial.seeds} seeds and {trial.cpu_s:.0f} s"
             print(f"caught {self._titles[trial.name]}: {how}", flush=True)
 
@@ -115,7 +116,9 @@ def main() -> None:
     parser.add_argument("--fresh", type=int, default=300, help="the most seeds")
     parser.add_argument("--seconds", type=float, default=20, help="of each run, as in `barnabas simulate`")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
-    parser.add_argument("--draw", type=int, default=randrange(10**6), help="the same number gives the same mutations")
+    parser.add_argument(
+        "--draw", type=int, default=randrange(10**6), help="the same number and code give the same mutations"
+    )
     parser.add_argument("--count", type=int, default=50, help="of the mutations")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="the numbers of mutations, or the names of faults")
     parser.add_argument("--runs", type=int, default=sys.maxsize, help="give a change up after so many runs with it")
