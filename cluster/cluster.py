@@ -36,6 +36,7 @@ from .config.overrides import (
     Listeners,
     Topics,
     with_broker_configs,
+    with_kafka_ports,
     with_listeners,
     with_metrics,
     with_registry,
@@ -54,6 +55,7 @@ from .launch.scaling import renewed
 from .launch.start_topics import create_all, has_work
 from .launch.startup import can_serve
 from .launch.supervisor import choosing_ports, prepare
+from .reading import Reader
 from .snapshots import Snapshot, check_usable, copy_identities, fork_config, load_into, save
 
 if TYPE_CHECKING:
@@ -68,11 +70,11 @@ _started: "set[Cluster]" = set()
 
 
 @checked()
-class Cluster:
+class Cluster(Reader):
     """A cluster on this machine, with methods that cause failures. Node ids go from 1 to `brokers`.
 
-    A `with` statement starts and stops it. Without `data` a cluster uses a temporary directory and removes it at the
-    end, even if the program is killed with -9. With `data` it keeps its records in that directory for the next start.
+    `with` or `async with` starts and stops it. Without `data` a cluster uses a temporary directory and removes it at
+    the end, even if the program is killed with -9. With `data` it keeps its records there for the next start.
 
     With `isolation="process"` each node is a process. A launcher, which is also a process, forks the nodes, so the
     calling program may have clients and threads. With `isolation="thread"` all nodes are threads of the calling
@@ -84,7 +86,8 @@ class Cluster:
 
     `faults`, `requests`, `advance`, `freeze` and `thaw` need `faults="allowed"`, and raise ClusterRefused without it.
 
-    Only one thread at a time may call its methods. The clients that it creates may be used from any thread.
+    Only one thread at a time may call its methods, except `records`, `wait_for` and `wait_for_group`. The clients that
+    it creates may be used from any thread.
     """
 
     def __init__(
@@ -103,6 +106,7 @@ class Cluster:
         secure: bool | None = None,
         listeners: Listeners | None = None,
         metrics: bool = False,
+        kafka_port: int | None = None,
     ) -> None:
         """`config` is a cluster file or its content, and replaces `brokers`. `links`, `faults`, `like` and
         `broker_configs` override the values of `config`. Broker configs have Kafka's names, such as "num.partitions".
@@ -120,6 +124,8 @@ class Cluster:
         `listeners` gives each broker more ports for Kafka clients. Each item has the keys of [[node.listener]].
 
         With `metrics` each broker and controller serves metrics and health checks at a free port.
+
+        With `kafka_port=9092`, node 1 serves Kafka clients at this port, node 2 at 9093, and so on.
         """
         self._has_config = config is not None
         if config is None:
@@ -139,6 +145,8 @@ class Cluster:
             config = with_registry(config)
         if metrics:
             config = with_metrics(config)
+        if kafka_port is not None:
+            config = with_kafka_ports(config, kafka_port)
         if topics:
             config = with_topics(config, topics)
         self._broker_configs = dict(broker_configs or {})
@@ -244,6 +252,36 @@ class Cluster:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
         self.stop()
+
+    async def __aenter__(self) -> Self:
+        import asyncio
+
+        starting = asyncio.get_running_loop().run_in_executor(None, self.__enter__)
+        try:
+            return await asyncio.shield(starting)
+        except asyncio.CancelledError:  # the thread goes on, and no `__aexit__` will follow
+            with suppress(ClusterRefused):
+                await starting
+                await self.__aexit__()
+            raise
+
+    async def __aexit__(self, *error: object) -> None:
+        import asyncio
+
+        await asyncio.shield(asyncio.to_thread(self.stop))
+
+    def __repr__(self) -> str:
+        formatted = self._formatted
+        facts = [f"brokers={len(self._config.brokers)}"]
+        if formatted is None or self._backend is None:
+            return f"<Cluster {facts[0]}, not running>"
+        places = {"kafka": formatted.kafka, "registry": formatted.registry, "directory": str(formatted.directory)}
+        facts += [f"{name}={place!r}" for name, place in places.items() if place]
+        if formatted.config.cluster.secure:
+            facts.append("secure")
+        if down := sorted(set(self.nodes) - set(self._running_nodes())):
+            facts.append(f"dead or paused: {down}")
+        return f"<Cluster {', '.join(facts)}>"
 
     # --- Snapshots and forks ---
 
@@ -652,6 +690,9 @@ class Cluster:
             raise ClusterRefused("this cluster is not running: start it, or use it in a `with` statement.")
         self._guard.check_process()
         return self._backend
+
+    def _source(self) -> tuple[Access, str | None]:
+        return self.access, self.formatted.registry
 
     def _close_admin(self) -> None:
         if self._admin is not None:

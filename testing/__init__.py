@@ -7,13 +7,21 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ..cluster.decoding import Record as Record
+    from ..cluster.reading import Reader as Reader
     from ..cluster.snapshots import Snapshot as Snapshot
     from .container import KafkaContainer as KafkaContainer
     from .topics import temporary_topic as temporary_topic
 
-__all__ = ["KafkaContainer", "Snapshot", "temporary_topic"]
+__all__ = ["KafkaContainer", "Reader", "Record", "Snapshot", "temporary_topic"]
 
-_HOMES = {"KafkaContainer": ".container", "Snapshot": "..cluster.snapshots", "temporary_topic": ".topics"}
+_HOMES = {
+    "KafkaContainer": ".container",
+    "Reader": "..cluster.reading",
+    "Record": "..cluster.decoding",
+    "Snapshot": "..cluster.snapshots",
+    "temporary_topic": ".topics",
+}
 
 
 def __getattr__(name: str) -> object:

@@ -20,6 +20,7 @@ from ..client import Access, Admin
 from ..client.arguments import as_whole
 from ..client.errors import NoBrokers
 from ..client.internals.fork_guard import forks
+from ..client.internals.signatures import checked
 from ..cluster.cluster import Cluster
 from ..cluster.config.link_ports import LOOPBACK
 from ..cluster.config.listeners import complete_table, open_port_warning
@@ -31,6 +32,7 @@ from ..cluster.directory.layout import ClusterRefused, FormattedCluster
 from ..cluster.directory.own_secrets import own_access
 from ..cluster.event_summary import summarize
 from ..cluster.node.registry_libraries import missing_libraries, need_libraries
+from ..cluster.reading import Reader
 from ..transport.clock import wall_ns
 from ..transport.endpoints import is_address
 from .access_changes import undoing_access_changes
@@ -50,6 +52,17 @@ class Worker(Protocol):
 
     config: pytest.Config
     workerinput: dict[str, object]
+
+
+@checked()
+class _ReaderAt(Reader):
+    """Reads a cluster for which this process may have no `Cluster`."""
+
+    def __init__(self, access: Access, registry: str | None = None) -> None:
+        self._place = access, registry
+
+    def _source(self) -> tuple[Access, str | None]:
+        return self._place
 
 
 class Fixtures:
@@ -196,6 +209,24 @@ class Fixtures:
         passwords: dict[str, str] = {}
         with self._undoing(passwords):
             yield partial(client_config, self._session, self._session_admin, passwords)
+
+    def reader(self, request: pytest.FixtureRequest) -> Reader:
+        """Return a reader of the test's own cluster, or else of the one behind the fixture `kafka`."""
+        name = "kafka_cluster" if "kafka_cluster" in request.fixturenames else "kafka"
+        value = self._value_of(name, "kafka_reader", request)
+        if isinstance(value, Cluster):
+            return value
+        if self._session is not None and _addresses(value) in (None, self._session.kafka):
+            request.node.stash[_SESSION_TOPIC] = True
+            return _ReaderAt(own_access(self._session), self._session.registry)
+        if _addresses(value) is None:
+            pytest.fail(
+                f"`kafka_reader` reads the cluster of your fixture `{name}`: let that return the addresses of a "
+                "Barnabas cluster, a Cluster or a KafkaContainer, or give it another name",
+                pytrace=False,
+            )
+        access = _access_of(name, value)
+        return _ReaderAt(Access(access) if isinstance(access, str) else access)
 
     def _undoing(self, created: Mapping[str, str]) -> AbstractContextManager[None]:
         """In a cluster that workers share, a test can only know that the users which it has `created` are its own."""

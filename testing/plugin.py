@@ -17,6 +17,7 @@ import pytest
 
 if TYPE_CHECKING:
     from ..cluster import Cluster
+    from ..cluster.reading import Reader
     from .fixtures import Fixtures, Worker
 
 _FIXTURES = "barnabas-fixtures"  # its name among the plugins
@@ -165,6 +166,12 @@ def kafka_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 def kafka_client_config(request: pytest.FixtureRequest) -> Iterator[Callable[..., dict[str, Any]]]:
     """`Cluster.client_config` of the test's cluster. The test's users, ACLs and quotas are removed after it."""
     yield from _fixtures(request.config).client_configs(request)
+
+
+@pytest.fixture
+def kafka_reader(request: pytest.FixtureRequest) -> Reader:
+    """`records`, `wait_for` and `wait_for_group` of the test's cluster, and their twins for asyncio."""
+    return _fixtures(request.config).reader(request)
 
 
 def _fixtures(config: pytest.Config) -> Fixtures:

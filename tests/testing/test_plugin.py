@@ -56,12 +56,13 @@ SUITE = """
         assert kafka == seen[0] and kafka_topic != seen[1]
         assert {name: len(found.partitions) for name, found in metadata(kafka).topics.items()} == {kafka_topic: 5}
 
-    def test_fixtures_work_inside_an_event_loop(request, kafka):
+    def test_fixtures_work_inside_an_event_loop(request, kafka, kafka_reader):
         async def main():
             topic = request.getfixturevalue("kafka_topic")
             async with AIOKafkaProducer(bootstrap_servers=kafka) as producer:
                 assert topic in metadata(kafka).topics
                 assert (await producer.send_and_wait(topic, b"x")).offset == 0
+            assert await kafka_reader.wait_for_async(topic, value="x") == kafka_reader.records(topic)
         asyncio.run(main())
 
     @pytest.mark.kafka_cluster(isolation="process")
@@ -71,7 +72,8 @@ SUITE = """
         raise RuntimeError("on purpose")
 
     @pytest.mark.kafka_cluster(brokers=2, configs={"num.partitions": 4})
-    def test_the_next_cluster_is_whole(kafka_cluster, kafka_topic):
+    def test_the_next_cluster_is_whole(kafka_cluster, kafka_topic, kafka_reader):
+        assert kafka_reader is kafka_cluster
         assert (kafka_cluster.alive(), len(kafka_cluster.leaders(kafka_topic))) == ([1, 2], 4)
         with pytest.raises(NotPossible, match="thread"):
             kafka_cluster.process(1)

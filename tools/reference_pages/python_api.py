@@ -23,7 +23,7 @@ them from `barnabas`. [Options and errors](python-options.md) has what the clien
 
 def functions(kind: type) -> Iterator[ast.FunctionDef]:
     """Return the definitions of a class's methods in the order of the source, then those of its base classes."""
-    for base in kind.__mro__[:-1]:
+    for base in (base for base in kind.__mro__ if base.__module__.startswith("barnabas.")):
         [definition] = ast.parse(inspect.getsource(base)).body
         assert isinstance(definition, ast.ClassDef)
         yield from (node for node in definition.body if isinstance(node, ast.FunctionDef))
@@ -90,6 +90,8 @@ def section(kind: type) -> Iterator[str]:
         docstring = ast.get_docstring(function)
         assert docstring, f"{kind.__name__}.{name} has no docstring"
         yield from (f"### {kind.__name__}.{name}", signature(kind, function), docstring.strip())
+        if hasattr(kind, f"{name}_async"):
+            yield from (f"### {kind.__name__}.{name}_async", f"`{name}` for asyncio, with the same arguments.")
 
 
 def page() -> str:
