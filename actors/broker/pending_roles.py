@@ -13,7 +13,7 @@ The changes have this order:
 - all others
 
 If a request arrives for a waiting partition, its role changes at once, before the request is handled
-(`RoleChanges.apply_for`).
+(`RoleChanges.apply_for`). Only a new log still waits for the removals.
 
 So while one input is handled, a partition has either the old role or the new one. Requests that were already waiting,
 such as a delayed read or the records of a coordinator in this node, are still served in the old role. They learn of the
@@ -48,6 +48,11 @@ class PendingRoles:
 
     def __bool__(self) -> bool:
         return any(self._queues_by_priority)
+
+    @property
+    def removes(self) -> bool:
+        """Whether a removal waits."""
+        return bool(self._removed)
 
     def add(self, partitions: Iterable[Partition], image: MetadataImage) -> None:
         """Add partitions whose metadata has changed."""

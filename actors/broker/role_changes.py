@@ -82,7 +82,10 @@ class RoleChanges:
         """Apply waiting role changes for the partitions in a request, before the request is handled."""
         if not self.pending:
             return
-        waited = [partition for partition, _ in asked_for(request) if self.pending.settle(partition)]
+        asked = [partition for partition, _ in asked_for(request)]
+        if self.pending.removes:  # a new log may need the directory of a replica that is still there
+            asked = [partition for partition in asked if partition in self._broker.replicas]
+        waited = [partition for partition in asked if self.pending.settle(partition)]
         for partition in waited:
             self.take(partition, ctx)
         if waited:

@@ -20,7 +20,7 @@ from barnabas.actors.messages.envelope import VERSION, Envelope, Partition, Topi
 from barnabas.actors.messages.epoch_ends import EpochQuery, FindEpochEnds
 from barnabas.actors.messages.produce import Produce, ProduceBatch
 from barnabas.actors.metadata.internal_topics import GROUP_OFFSETS
-from barnabas.actors.metadata.records import PartitionChanged
+from barnabas.actors.metadata.records import PartitionChanged, PartitionCreated, TopicCreated, TopicDeleted
 from barnabas.actors.replication.round_robin import RoundRobin
 from support.logs import ORDERS, WALL_MS, batch, values
 from support.worlds.script_world import TOPIC, Letter, ScriptWorld
@@ -146,6 +146,52 @@ def test_a_request_that_comes_is_answered_in_the_new_role_at_once(request_: Mess
     )
     assert part.error is ErrorCode.FENCED_LEADER_EPOCH
     assert deposed.replica().leader_epoch == 1
+
+
+NEXT = TopicId("B" * 21 + "Q")
+
+
+def recreated(count: int) -> ScriptWorld:
+    """Return a broker that has just heard that its topic was deleted and created again. Each old log has a record."""
+    world = ScriptWorld(1, roles_at_once=1)
+    world.start("b1")
+    world.create([1], [1], 1, count, {})
+    for index in range(count):
+        world.ask(
+            "b1", Produce(index, 1, 1_000, [ProduceBatch(Partition(TOPIC, index), 0, Payload(bytes(batch("a"))))])
+        )
+    world.sync("b1")
+    world.tick("b1", 1_000)  # for the checkpoints
+    world.sync("b1")
+    created = (PartitionCreated(Partition(NEXT, index), [1], [1], 1) for index in range(count))
+    world.controller.decide(TopicDeleted(TOPIC), TopicCreated(NEXT, "orders"), *created)
+    world.broadcast()
+    return world
+
+
+def test_a_request_for_a_new_topic_does_not_take_a_directory_before_the_deleted_topic_has_left_it() -> None:
+    """The old log was set aside as damaged, and its deletion then removed the files of the new log."""
+    world, last = recreated(3), Partition(NEXT, 2)
+    machine = world.machines["b1"]
+    for number in range(10, 13):
+        world.ask("b1", Produce(number, 1, 1_000, [ProduceBatch(last, 0, Payload(bytes(batch("b"))))]))
+        world.tick("b1", 10)
+        world.sync("b1")
+    assert [name for name in machine.disk.list("") if name.startswith("orders")] == [f"orders-{n}/" for n in range(3)]
+    assert machine.broker.replicas[last].hw > 0
+
+
+def test_new_logs_that_wait_for_a_flush_get_their_roles_without_a_request() -> None:
+    world = recreated(2)
+    replicas = world.machines["b1"].broker.replicas
+    world.tick("b1", 10)
+    assert not replicas
+    world.sync("b1")
+    world.tick("b1", 10)
+    assert [partition for partition, replica in replicas.items() if replica.leading] == [
+        Partition(NEXT, 0),
+        Partition(NEXT, 1),
+    ]
 
 
 def test_what_goes_comes_first_then_what_is_led_then_the_rest_in_slices() -> None:
