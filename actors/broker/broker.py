@@ -84,7 +84,7 @@ from .producer_expiration import ProducerExpiration
 from .producer_id_pool import ProducerIdPool, ProducerIdTimer
 from .queries import BrokerQueries
 from .reads import Reads, ReadTimer, SearchTimer
-from .replicas import Replicas
+from .replicas import Replicas, RetiredTimer
 from .role_changes import RoleChanges
 from .served_partitions import ServedPartitions
 from .transactions.hanging_transactions import HangingTransactions
@@ -452,6 +452,8 @@ class Broker(Actor):
                 self._serve_waiting(timer.number, ctx)
             case RolesTimer():
                 self._apply_pending_roles(ctx)
+            case RetiredTimer() if not self.controlled_shutdown.closed:
+                self.replica_manager.remove_retired(ctx)
             case StrayLogsTimer() if self.roles.pending:
                 # Found logs may still be opened for waiting roles.
                 ctx.set_timer(StrayLogsTimer(), self.config.grace_ms)

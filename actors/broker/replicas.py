@@ -33,7 +33,7 @@ from ...storage.log.recovery import METADATA, Recovered, RecoverLog, topic_id_in
 from ...storage.log.settings import LogSettings
 from ...storage.uuids import parse_uuid
 from ..events import broker as events
-from ..kernel import Context, JobDone, Millis
+from ..kernel import Context, JobDone, Millis, Timer
 from ..messages.brokers import RecoveredReplica
 from ..messages.envelope import Partition, TopicId
 from ..metadata.image import MetadataImage
@@ -62,6 +62,16 @@ records again. By this time the operating system has already written most of the
 
 CHECKPOINTS_PER_TICK = 1000
 """The most partitions to check in one second; each takes about 2 us."""
+
+REMOVED_PER_TURN = 20
+"""The most directories to delete at once. One slow flush may make the new names of thousands durable."""
+
+FEW_POINTS = 500
+"""Up to this number of recovery points, each deletion writes their file. With more, that would cost quadratic time."""
+
+
+class RetiredTimer(Timer, frozen=True):
+    """There are more directories to delete."""
 
 
 def _settings(configs: TopicConfigs) -> LogSettings:
@@ -320,12 +330,19 @@ class Replicas:
         """
         if self._dropped_points:
             self._dropped_points = {key: at for key, at in self._dropped_points.items() if at > ctx.disk.synced}
-        while self._retired and self._retired[0][0] <= ctx.disk.synced:
+        if not self._retired:
+            return
+        for _ in range(min(REMOVED_PER_TURN, len(self._retired))):
+            if self._retired[0][0] > ctx.disk.synced:
+                return
             _remove(self._retired.popleft()[1], ctx)
-            if not self._retired and self.recovered and (self._recovery_points or {}).keys() - set(self._living()):
-                # Now, so that a new log with one of these names seldom has to wait.
-                with suppress(DiskFull, OutOfDescriptors):
-                    self._drop_the_dead([RECOVERY_POINTS], ctx.disk)
+        points = self._recovery_points or {}
+        if self._retired:
+            ctx.set_timer(RetiredTimer(), 1)  # a short pause for heartbeats and clients
+        elif self.recovered and len(points) <= FEW_POINTS and points.keys() - self._living():
+            # Now, so that a new log with one of these names seldom has to wait.
+            with suppress(DiskFull, OutOfDescriptors):
+                self._drop_the_dead([RECOVERY_POINTS], ctx.disk)
 
     def set_aside(self, directory: str, ctx: Context) -> str:
         """Rename a damaged log, so that an administrator can examine it. Return the new name."""

@@ -194,6 +194,18 @@ def test_new_logs_that_wait_for_a_flush_get_their_roles_without_a_request() -> N
     ]
 
 
+def test_the_files_of_many_replicas_are_deleted_in_slices_after_one_flush(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("barnabas.actors.broker.replicas.REMOVED_PER_TURN", 2)
+    world = recreated(5)
+    world.tick("b1", 10)
+    world.sync("b1")
+    counts = []
+    for _ in range(3):
+        counts.append(sum(name.endswith("-delete/") for name in world.machines["b1"].disk.list("")))
+        world.tick("b1", 1)
+    assert counts == [3, 1, 0]
+
+
 def test_what_goes_comes_first_then_what_is_led_then_the_rest_in_slices() -> None:
     pending = PendingRoles(1, 2)
     pending.add(partitions(0, 1, 2, 3, 4), image(p0=2, p1=1, p2=3, p4=1))

@@ -406,6 +406,19 @@ def test_a_new_log_waits_until_no_power_failure_can_give_it_the_recovery_point_o
     assert replicas.ensure(state, what, ctx, may_wait=True).log.end == 0
 
 
+@pytest.mark.parametrize(("few", "points"), [(1, {}), (0, {("orders", 0): 3})])
+def test_a_deletion_writes_the_recovery_points_only_if_they_are_few(
+    few: int, points: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise each slice of a large deletion would write the points of all other partitions."""
+    monkeypatch.setattr("barnabas.actors.broker.replicas.FEW_POINTS", few)
+    ctx = written("abc")
+    replicas, _ = opened(ctx)
+    replicas.delete(P0, ctx)
+    left(replicas, ctx, "")
+    assert read_offsets(ctx.disk, RECOVERY_POINTS).offsets == points
+
+
 def test_a_topic_with_the_longest_name_is_deleted() -> None:
     ctx = Recording()
     replicas, what = recover(ctx), image(name="x" * 249)
