@@ -234,7 +234,7 @@ def subscribed(group: Group, topics: Topics) -> set[str] | None:
     """Return the names of the topics that members read; None if this is not known."""
     if group.consumer is not None:
         members = group.consumer.members.values()
-        patterns = {(member.pattern, member.identity) for member in members if member.pattern}
+        patterns = dict.fromkeys((member.pattern, member.identity) for member in members if member.pattern)
         if not all(topics.patterns.search(pattern) for pattern, _ in patterns):
             return None
         return set().union(*(member.topics for member in members), *(topics.matching(*each) for each in patterns))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.actors.errors import ErrorCode
+from barnabas.actors.groups.offsets import subscribed
 from barnabas.actors.groups.settings import GroupCoordinatorSettings
 from barnabas.actors.messages.coordinator_logs import Committed
 from barnabas.actors.messages.envelope import Partition, TopicId
@@ -142,6 +143,16 @@ def test_offsets_of_topics_that_members_read_are_not_deleted(topics: list[str], 
     assert list(scene.group().offsets) == [Partition(ORDERS.id, 0)]
     missing = scene.ask(DeleteOffsets(1, "x", -1, []), OffsetsDeleted)
     assert missing.error is ErrorCode.GROUP_ID_NOT_FOUND
+
+
+def test_a_deletion_searches_patterns_in_the_order_of_the_members(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Searches share the steps of a turn. In the order of a set, a seed would not repeat in another process."""
+    scene, patterns, asked = Scene(), [f"o{{0,{n}}}rders" for n in range(1, 9)], []
+    for number, pattern in enumerate(patterns):
+        scene.member(f"m{number}", pattern=pattern)
+    monkeypatch.setattr(scene.shard.topics.patterns, "search", lambda pattern: not asked.append(pattern))
+    subscribed(scene.group(), scene.shard.topics)
+    assert asked == patterns
 
 
 # --- Administration ---
