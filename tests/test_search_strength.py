@@ -1,7 +1,10 @@
 """The changes with which `tools/search_strength` measures the search still fit the source."""
 
 import runpy
+import sys
 from pathlib import Path
+from subprocess import CalledProcessError
+from types import SimpleNamespace
 
 import pytest
 
@@ -16,6 +19,17 @@ def test_each_fault_of_our_own_can_be_put_back():
     assert len(faults) >= 8
     with applied([change for changes in faults.values() for change in changes]):  # raises if a text is missing
         pass
+
+
+def test_a_measure_of_branches_that_fails_does_not_print_the_last_report(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setitem(sys.modules, "mutations", SimpleNamespace(ROOT=tmp_path))
+    monkeypatch.setattr(sys, "executable", "false")
+    tool = runpy.run_path(str(TOOL / "branches.py"))
+    tool["REPORT"].parent.mkdir()
+    tool["REPORT"].write_text('{"files": {}}')
+    with pytest.raises(CalledProcessError):
+        tool["print_branches"](range(1), 1, 1)
 
 
 @pytest.mark.long

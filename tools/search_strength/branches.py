@@ -36,7 +36,9 @@ def print_branches(seeds: range, seconds: float, jobs: int) -> None:
         settings = Path(directory, "settings")
         settings.write_text(SETTINGS.format(directory=directory, root=ROOT))
         for command, *rest in (["run", "-m", "barnabas", *simulate.split()], ["combine"], ["json", "-o", str(REPORT)]):
-            subprocess.run([sys.executable, "-m", "coverage", command, f"--rcfile={settings}", *rest], check=False)
+            arguments = [sys.executable, "-m", "coverage", command, f"--rcfile={settings}", *rest]
+            if subprocess.run(arguments, check=command != "run").returncode:
+                print("Not all seeds have passed, so the shares may be too low.")
     reached, all_of = Counter[str](), Counter[str]()
     for name, file in json.loads(REPORT.read_text())["files"].items():
         path = Path(name).resolve().relative_to(ROOT)

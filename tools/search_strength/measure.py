@@ -27,6 +27,7 @@ from branches import print_branches
 from mutations import draw
 from own_faults import OWN_FAULTS
 
+from barnabas.cli.common.arguments import positive
 from barnabas.cli.simulate.command import Ask, fresh_seeds, run_seed
 from barnabas.simulation.historic_bugs.source_changes import Change, applied, reached
 from barnabas.simulation.report import Report
@@ -113,15 +114,17 @@ def main() -> None:
     """Run the measure that the command line names."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("measure", choices=("branches", "mutations", "faults"))
-    parser.add_argument("--fresh", type=int, default=300, help="the most seeds")
+    parser.add_argument("--fresh", type=positive, default=300, help="the most seeds")
     parser.add_argument("--seconds", type=float, default=20, help="of each run, as in `barnabas simulate`")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--jobs", type=positive, default=os.cpu_count())
     parser.add_argument(
         "--draw", type=int, default=randrange(10**6), help="the same number and code give the same mutations"
     )
-    parser.add_argument("--count", type=int, default=50, help="of the mutations")
+    parser.add_argument("--count", type=positive, default=50, help="of the mutations")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="the numbers of mutations, or the names of faults")
-    parser.add_argument("--runs", type=int, default=sys.maxsize, help="give a change up after so many runs with it")
+    parser.add_argument(
+        "--runs", type=positive, default=sys.maxsize, help="give a change up after so many runs with it"
+    )
     arguments = parser.parse_args()
     seeds = fresh_seeds(arguments.fresh)
     if arguments.measure == "branches":
