@@ -287,6 +287,23 @@ def p8_too_few(calm: Calm) -> None:
     _acknowledge(calm, line.base, line.end - line.base, line.crc)
 
 
+def p8_handed_over(calm: Calm) -> None:
+    """A follower may acknowledge a batch without a producer id, but only the committed one."""
+    line = calm.copy(calm.leader).mirror.lines[0]
+    answer = Produced(5, [ProducedBatch(calm.partition, ErrorCode.NONE, line.base)])
+
+    def acknowledge(crc: int) -> None:
+        request = _Request(-1, {calm.partition: (line.end - line.base, crc)}, idempotent=False)
+        calm.sim.judge._requests["p1/producer", 1, calm.follower.name, 5] = request
+        calm.say(calm.follower, "@p1#1", answer)
+
+    try:
+        acknowledge(line.crc)
+    except Violation as violation:
+        raise AssertionError("the committed batch is refused") from violation
+    acknowledge(12345)
+
+
 def p9(calm: Calm) -> None:
     replica = calm.replica(calm.leader)
     replica.hw = replica.log.end + 1
@@ -461,7 +478,7 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
     "P5": [p5],
     "P6": [p6],
     "P7": [p7],
-    "P8": [p8_elsewhere, p8_not_durable, p8_too_few],
+    "P8": [p8_elsewhere, p8_not_durable, p8_too_few, p8_handed_over],
     "P9": [p9],
     "P10": [p10],
     "P11": [p11],

@@ -106,6 +106,19 @@ def test_a_voter_that_died_while_it_cut_its_log_had_taken_back_what_it_called_du
     assert report.premises["DURABLE"] > 0
 
 
+def test_a_leader_that_died_in_the_input_in_which_it_committed_has_committed() -> None:
+    """Its next process may load a snapshot up to there, and must not look like a follower that commits by itself."""
+    stage = ScenarioStage()
+    stage.open()
+    quorum, leader = stage.quorum, stage.active
+    committed, seen = quorum.true_hw, quorum.seen[leader]
+    quorum.true_hw = seen.hw = [end for end in quorum.committed if end < committed][-1]  # as if it had not looked
+    stage.world.crash(leader)
+    stage.world.start(leader)
+    stage.oracle.look(stage.world, stage.world.hosts[leader])
+    assert quorum.true_hw == committed
+
+
 def test_a_half_truncated_log_is_no_violation_once_its_broker_knows_of_the_damage() -> None:
     stage = ScenarioStage()
     stage.open()
