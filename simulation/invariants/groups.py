@@ -127,7 +127,7 @@ class GroupsChecker(Checker):
         self._asked: dict[tuple[str, int, str, int], _OffsetFetch] = {}
         # each commit request, and the reason why it must be refused ("" if there is none)
         self._committing: dict[tuple[str, int, str, int], tuple[CommitOffsets, str]] = {}
-        # by group: the highest end of its coordinator's log at which a request to delete has arrived
+        # by group: the highest end of its coordinator's log at which it had to grant a request to delete
         self._deletable: dict[str, int] = {}
         self._deleting: dict[tuple[str, int, str, int], tuple[str, int]] = {}  # each request's group, and the lowest
         self._joining: dict[tuple[str, str], None] = {}  # members whose latest heartbeat asks to join
@@ -156,7 +156,10 @@ class GroupsChecker(Checker):
         elif type(body) in (DeleteGroup, DeleteOffsets) and (
             shard := self._coordinates(world.hosts[target], body.group)
         ):
-            self._deletable[body.group] = max(shard.log.end, self._deletable.get(body.group, 0))
+            named = body.partitions if type(body) is DeleteOffsets else ()
+            unread = any(not self._may_read(shard, body.group, [Partition(*each)]) for each in named)
+            if unread or not shard.members(body.group):
+                self._deletable[body.group] = max(shard.log.end, self._deletable.get(body.group, 0))
             asked = (body.group, shard.log.end)
             self._deleting[place] = min(asked, self._deleting.get(place, asked))
 

@@ -21,6 +21,7 @@ from ...actors.clients.commands import (
     DescribeCluster,
     Failure,
     QueryBroker,
+    Why,
 )
 from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.kernel import Incarnation, Message
@@ -193,7 +194,7 @@ class AdminToolsWorkload(Workload):
     def failed(self, token: object, failure: Failure) -> None:
         assert isinstance(token, UseTool)
         self.pending -= 1
-        if token.kind == "mistake":
+        if token.kind == "mistake" and failure.why in (Why.REFUSED, Why.UNKNOWN_TOPIC):
             self.run.oracle.premises["REFUSED"] += 1
 
     def closed(self) -> None:

@@ -36,11 +36,12 @@ FOR_EVER_MS = 600_000
 
 
 class Recreate(Command, frozen=True):
-    """Delete the topic, and create it with these configs."""
+    """Delete the topic, and create it with these configs. A `hasty` client does not wait for the first answer."""
 
     of: ClassVar[str] = "recreated"
     by: Naming
     configs: dict[str, str]
+    hasty: bool = False
 
     def perform(self, workload: Workload) -> None:
         assert isinstance(workload, RecreatedTopicWorkload)
@@ -73,12 +74,13 @@ class RecreatedTopicWorkload(OneTopic):
     def draw(cls, random: Random, shape: Shape) -> Settings | None:
         if (drawn := some_producers(random)) is None:
             return None
-        return drawn | {"producers": 1, "every_ms": 120, "life_ms": random.choice((300, 1_500, 4_000))}
+        partitions, life_ms = random.choice((1, 2, 4)), random.choice((300, 1_500, 4_000))
+        return drawn | {"partitions": partitions, "producers": 1, "every_ms": 120, "life_ms": life_ms}
 
     def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self._configs: dict[str, str] = {}
-        self._recreating = False
+        self._creations = 1  # that have not ended
         self._doomed: set[object] = set()  # the records that were acknowledged before the last deletion began
 
     def configs(self) -> dict[str, str]:
@@ -91,11 +93,11 @@ class RecreatedTopicWorkload(OneTopic):
 
     @property
     def growing(self) -> bool:
-        return self._recreating
+        return self._creations > 0
 
     @property
     def ready(self) -> bool:
-        return self.made and not self._recreating
+        return not self._creations
 
     def settled(self) -> bool:
         return super().settled() and self.ready
@@ -117,13 +119,15 @@ class RecreatedTopicWorkload(OneTopic):
 
     def _draw_recreation(self) -> None:
         if not self.run.nemesis.healed:
-            self.ask(Recreate(self.chance.choice(get_args(Naming)), self.chance.choice(CONFIGS)))
+            self.ask(
+                Recreate(self.chance.choice(get_args(Naming)), self.chance.choice(CONFIGS), self.chance.random() < 0.5)
+            )
 
     def recreate(self, command: Recreate) -> None:
         """Delete the topic, unless the last deletion has not ended, or the fault budget allows no new partitions."""
         if not self.ready or not self.run.nemesis.budget.may_grow():
             return
-        self._recreating, self._configs, self._doomed = True, command.configs, set(self.acked)
+        self._creations, self._configs, self._doomed = 1 + command.hasty, command.configs, set(self.acked)
         metadata = self.run.metadata
         ids = sorted({place.topic for place in metadata.partitions if metadata.topics[place.topic] == self.topic})
 
@@ -133,6 +137,8 @@ class RecreatedTopicWorkload(OneTopic):
             return DeleteTopic(number, me, *(("", ids[0]) if command.by == "id" else (self.topic, TopicId(""))))
 
         self.world.tell(self.admin, "admin", AlterCluster("delete", self.topic, request, FOR_EVER_MS))
+        if command.hasty:
+            self.make()
 
     def answered(self, token: object, answer: Message) -> None:
         if token == "delete":
@@ -145,7 +151,7 @@ class RecreatedTopicWorkload(OneTopic):
         super().failed(token, failure)
 
     def created(self) -> None:
-        self._recreating = False
+        self._creations -= 1
         super().created()
 
     def look(self, index: int, records: list[Record], end: int) -> None:

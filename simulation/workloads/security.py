@@ -21,7 +21,7 @@ from msgspec.structs import asdict, astuple, replace
 
 from ...actors.access_refusals import AccessRefusals
 from ...actors.clients.admin import AdminActor
-from ...actors.clients.commands import AlterCluster, Failure
+from ...actors.clients.commands import AlterCluster, Failure, Why
 from ...actors.clients.leadership_cache import LeadershipCache
 from ...actors.gate.gate import Caller, NativeGate
 from ...actors.kernel import Incarnation, Message, Sender
@@ -198,7 +198,7 @@ class SecurityWorkload(Workload):
         yield AlterUser(0, _NOBODY, "intruder", key=INTRUDER.key)
         yield AlterUser(0, _NOBODY, "guest", key=GUEST.key)
         written = (shape.producers + shape.unsafe_producers) * shape.batch_records * shape.value_bytes
-        rate = LEAST_QUOTA + 2_000 * written / shape.produce_every_ms  # only the bursts after faults reach it
+        rate = LEAST_QUOTA + 2_000 * written // shape.produce_every_ms  # only the bursts after faults reach it
         limits: dict[str, float | None] = {PRODUCER_BYTE_RATE: rate, CONSUMER_BYTE_RATE: 5 * rate}
         yield AlterQuota(0, _NOBODY, QuotaEntity("native"), limits)
 
@@ -271,7 +271,9 @@ class SecurityWorkload(Workload):
     def failed(self, token: object, failure: Failure) -> None:
         self.pending -= 1
         self.failures[failure.error.name] = self.failures.get(failure.error.name, 0) + 1
-        if token is None and not self.finished:
+        if token is None and failure.why is Why.REFUSED and not failure.error.retriable:
+            self.complaints.append(f"S2: {self._setup[0]} is refused: {failure.sentence}")
+        elif token is None and not self.finished:
             self._set_up_next()
 
     def closed(self) -> None:

@@ -12,12 +12,13 @@ from barnabas.actors.errors import ErrorCode
 from barnabas.actors.groups.coordinator_shard import GroupCoordinatorShard
 from barnabas.actors.groups.records import Member, MemberState, OffsetValue
 from barnabas.actors.kernel import Incarnation, Message
-from barnabas.actors.messages.envelope import Envelope, Partition
+from barnabas.actors.messages.envelope import Envelope, Partition, TopicId
 from barnabas.actors.messages.group_admin import DeleteGroup, GroupDeleted
 from barnabas.actors.messages.groups import GroupHeartbeatDone
 from barnabas.actors.messages.offsets import (
     CommitOffsets,
     CommittedOffset,
+    DeleteOffsets,
     FetchOffsets,
     NewOffset,
     OffsetOutcome,
@@ -202,8 +203,14 @@ def g6_deleted(calm: Calm) -> None:
 
 
 def g7_on_request(calm: Calm) -> None:
-    calm.hears(DeleteGroup(2, GROUP, -1))
+    """The request may only delete the offset of a topic that nobody reads."""
+    calm.hears(DeleteOffsets(2, GROUP, -1, [Partition(TopicId("other"), 0)]))
     g7(calm)
+
+
+def g6_refused_deletion(calm: Calm) -> None:
+    calm.hears(DeleteGroup(2, GROUP, -1))
+    g6_forgotten(calm)
 
 
 def g7(calm: Calm) -> None:
@@ -233,8 +240,8 @@ def gl2(calm: Calm) -> None:
 
 FORGES: tuple[Callable[[Calm], None], ...] = (
     g1, g2, g3_twice, g3_nobody, g3_unwanted, g4_reached, g4_told, g4_believed, g5_stranger, g5_late, g5_outsider,
-    g5_lost, g6_not_written, g6_forgotten, g6_another, g6_again, g6_deleted, g7, g7_on_request, g8_members, g8_words,
-    g9, gl2,
+    g5_lost, g6_not_written, g6_forgotten, g6_another, g6_again, g6_deleted, g6_refused_deletion, g7,
+    g7_on_request, g8_members, g8_words, g9, gl2,
 )  # fmt: skip
 FORGED = [(forge.__name__.partition("_")[0].upper(), forge) for forge in FORGES]
 
