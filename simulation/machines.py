@@ -45,6 +45,7 @@ class Machines:
         self.first_level = shape.level  # the cluster level of the new cluster
         self.snapshot_records = shape.snapshot_records
         self.last_epoch = LAST_EPOCH  # of transactional producers
+        self.stray_grace_ms = 60_000  # after its start, a broker keeps the logs of deleted topics for this time
         self.login: LoginSettings | None = None  # None: Kafka clients need no login
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
         letter = "b" if shape.combined else "k"
@@ -151,6 +152,7 @@ class Machines:
                 listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
                 boot_id=f"{boot.name}/{self.boots[boot.name]}",
                 # small values, so that brokers often need several steps to apply their new roles
+                grace_ms=self.stray_grace_ms,
                 roles_at_once=1 + number % 3,
                 static_configs=self.static_configs,
             )

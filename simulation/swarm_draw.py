@@ -211,6 +211,7 @@ def _shape(random: Random, usual: Random, *, clusters: bool) -> Shape:
         delivery_timeout_ms=usual.choice((30_000, 30_000, 3_000, 700)),
         unsafe_acks=usual.choice((1, -1)),
         fetch_bytes=usual.choice((1 << 20, 1 << 20, 20_000)),
+        first_id=usual.choice((1, 1, 1, 0)),
     )
 
 

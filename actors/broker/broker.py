@@ -575,6 +575,8 @@ class Broker(Actor):
             return
         if 0 <= self.broker_epoch < self.image.recovered_at:  # it would delete the logs that the metadata has lost
             raise OutdatedBroker("the metadata was recovered from a minority while this broker ran: start it again")
+        if self.lifecycle.is_displaced(self.image.brokers.get(self.me)):
+            raise OutdatedBroker("a late registration of an earlier process has replaced this one: start it again")
         ctx.levels.store(self.image.level, ctx.disk)
         if self.controllers.follow(self.image.voter_set):
             cause = f"it has applied the metadata up to offset {self.image.end}"

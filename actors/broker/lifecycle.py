@@ -23,6 +23,7 @@ from ..kernel import Context, Millis, PeriodicTimer, Timer, idle_interval_ms
 from ..messages.brokers import BrokerHeartbeat, HeartbeatReply, RecoveredReplica, Register, Registered
 from ..messages.troubles import Pace, Trouble
 from ..metadata.controller_channel import ControllerChannel
+from ..metadata.state import BrokerState
 
 LOGS_PER_MS = 10
 """How many logs in the registration add one millisecond to the wait for an answer. The controller needs time for
@@ -162,6 +163,14 @@ class BrokerLifecycle:
             self.controllers.active = answer.leader
             self._ask(ctx)
         return False
+
+    def is_displaced(self, registered: BrokerState | None) -> bool:
+        """Whether the controller has taken a late request of an earlier process for a start with an older copy of the
+        directory. It does so if this broker was cut off, and then never accepts this process again.
+        """
+        if registered is None or self._register is None or not 0 <= self.broker_epoch < registered.epoch:
+            return False
+        return registered.directory_id == self.directory_id and registered.life < self._register.life
 
     def on_register_timer(self, ctx: Context) -> None:
         """The registration was not answered, or by the wrong controller: ask the next one."""

@@ -153,15 +153,24 @@ class GroupsChecker(Checker):
             self._asked[place] = _OffsetFetch(body.group, wanted, self._due(body, world.now))
         elif type(body) is GroupHeartbeat and body.member_epoch == JOINING:
             self._joining[body.group, body.member] = None
-        elif type(body) in (DeleteGroup, DeleteOffsets) and (
-            shard := self._coordinates(world.hosts[target], body.group)
-        ):
-            named = body.partitions if type(body) is DeleteOffsets else ()
-            unread = any(not self._may_read(shard, body.group, [Partition(*each)]) for each in named)
-            if unread or not shard.members(body.group):
-                self._deletable[body.group] = max(shard.log.end, self._deletable.get(body.group, 0))
-            asked = (body.group, shard.log.end)
-            self._deleting[place] = min(asked, self._deleting.get(place, asked))
+        elif isinstance(body, DeleteGroup | DeleteOffsets):
+            self._deletion_arrived(place, self._coordinates(world.hosts[target], body.group), body)
+
+    def _deletion_arrived(
+        self,
+        place: tuple[str, int, str, int],
+        shard: GroupCoordinatorShard | None,
+        request: DeleteGroup | DeleteOffsets,
+    ) -> None:
+        name = request.group
+        if shard is None:  # a coordinator that is loading its log may serve the request later
+            ends = (each[-1].end for (group, _), each in self._commits.items() if group == name and each)
+            self._deletable[name] = max((self._deletable.get(name, 0), *ends))
+            return
+        named = request.partitions if isinstance(request, DeleteOffsets) else ()
+        if not shard.members(name) or any(not self._may_read(shard, name, [Partition(*each)]) for each in named):
+            self._deletable[name] = max(shard.log.end, self._deletable.get(name, 0))
+        self._deleting[place] = min((name, shard.log.end), self._deleting.get(place, (name, shard.log.end)))
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
         body = envelope.body
@@ -176,7 +185,7 @@ class GroupsChecker(Checker):
         elif type(body) is GroupHeartbeatDone and body.error is ErrorCode.NONE and body.member_epoch > JOINING:
             self._heartbeat_answered(to, envelope, body)
         elif type(body) is GroupDeleted and body.error is ErrorCode.NONE:
-            self._deleted(world, source, *self._deleting[self._place(source, to, envelope, body.id)])
+            self._deleted(world, source, *self._deleting.get(self._place(source, to, envelope, body.id), ("", 0)))
 
     @staticmethod
     def _place(source: str, to: str, envelope: Envelope, request: int) -> tuple[str, int, str, int]:

@@ -411,6 +411,8 @@ class LogContentsChecker(Checker):
                 self.violated("EXPIRY", f"{what}, nobody asked for more than {self.asked.get(partition, 0)}")
             return
         configs, contents = image.configs(partition.topic), self.of(partition)
+        if not configs.deletes:
+            self.violated("EXPIRY", f"{what}, although its topic is only compacted")
         wall = EPOCH_WALL_MS + world.now // 1000 + host.clock.wall_offset_ms
         left = sum(segment.size for segment in log.segments)
         for segment in log.segments:

@@ -251,6 +251,11 @@ class TransactionsChecker(Checker):
                     name = self._of(span.records[0]).name
                     self.violated("T7", f"{name} is open in {log.name} from {span.first}, since {span.opened / 1e6} s")
 
+    def has_open(self, transactional_id: str) -> bool:
+        """Whether a log has records of this id without a marker."""
+        spans = (span for log in self.logs.values() for span in log.open.values())
+        return any(self._of(span.records[0]).session.transactional_id == transactional_id for span in spans)
+
     def unfinished(self) -> str | None:
         """Describe a transaction that is open, or an input without an output. None: there is neither."""
         for log in self.logs.values():

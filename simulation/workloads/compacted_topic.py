@@ -84,7 +84,7 @@ class CompactedTopicWorkload(OneTopic):
         expires = int(settings["retention_bytes"]) >= 0
         return {
             "cleanup.policy": "compact,delete" if expires else "compact",
-            "retention.bytes": str(settings["retention_bytes"]),
+            "retention.bytes": str(max(0, int(settings["retention_bytes"]))),  # without `delete` it must have no effect
             "retention.ms": "-1",
             "segment.bytes": str(settings["segment_bytes"]),
             "delete.retention.ms": str(settings["delete_retention_ms"]),

@@ -79,6 +79,7 @@ class RecreatedTopicWorkload(OneTopic):
 
     def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
+        run.machines.stray_grace_ms = 2_000
         self._configs: dict[str, str] = {}
         self._creations = 1  # that have not ended
         self._doomed: set[object] = set()  # the records that were acknowledged before the last deletion began

@@ -169,6 +169,7 @@ class TransactionsWorkload(Workload):
             "delete_retention_ms": random.choice((0, 1_000)),
             "last_epoch": random.choice((3, 20, LAST_EPOCH)),
             "keys": random.choice((2, 8)),
+            "abandons": random.random() < 0.5,  # after the faults, a writer dies in a transaction
         }
 
     @classmethod
@@ -192,6 +193,7 @@ class TransactionsWorkload(Workload):
         self._owing = set(self._ids.values())  # the ids of writers that have not committed since the last fault
         self._stages = ["s1", "s2"]
         self._ids |= {name: name for name in self._stages}
+        self._abandons = bool(settings.get("abandons"))  # this is still to come
         self._ends: dict[Place, int] = {}  # how far the reader must get at last
         self._configure_servers()
         for name in self._ids:
@@ -284,10 +286,15 @@ class TransactionsWorkload(Workload):
         """Restart dead applications, and run the transactions that the end of the run still needs."""
         self.checker.watch(int(self.settings["timeout_ms"]), healthy=self._healthy())
         for writer in list(self.newest.values()):
-            StartTwin(writer.name).act(self)
+            if not self._waits_for_timeout(writer):
+                StartTwin(writer.name).act(self)
             if self.finished and (isinstance(writer, Stage) or writer.transactional_id in self._owing):
                 Transact(writer.name, Plan([(INPUT, 0, [1])])).act(self)
         self.world.at(TICK_US, self._tick)
+
+    def _waits_for_timeout(self, writer: Writer) -> bool:
+        """A new process would abort the open transaction of a dead one, and so hide a coordinator that never does."""
+        return bool(self.settings.get("abandons")) and self.checker.has_open(writer.transactional_id)
 
     def _healthy(self) -> bool:
         states = self.run.metadata.partitions.values()
@@ -337,7 +344,10 @@ class TransactionsWorkload(Workload):
             return
         if writer.busy or self._missing:
             return
-        self.ask(Transact(name, self._draw_plan(trouble, of_pipeline=name in self._stages)))
+        plan = self._draw_plan(trouble, of_pipeline=name in self._stages)
+        if calm and self._abandons and name not in self._stages:
+            self._abandons, plan = False, replace(plan, pause_us=200_000, ending="die")
+        self.ask(Transact(name, plan))
 
     def _draw_plan(self, trouble: float, *, of_pipeline: bool) -> Plan:
         chance = self.chance

@@ -1,10 +1,11 @@
-"""A client that reaches only a broker with outdated metadata is not told that an existing topic is missing."""
+"""A broker that is cut off: it tells no client that an existing topic is missing, and it comes back."""
 
 import pytest
 
 from barnabas.actors.clients.commands import AlterCluster, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
-from barnabas.simulation.world import Perfect
+from barnabas.actors.messages.brokers import Register
+from barnabas.simulation.world import NullObserver, Perfect
 from barnabas.storage.records.batch import Record
 from support.worlds.cluster_world import Cluster
 
@@ -56,3 +57,27 @@ def test_a_broker_that_is_cut_off_does_not_prove_that_a_topic_is_missing(cluster
 
 def test_a_broker_with_a_lease_does(cluster):
     assert failure_of_a_record(cluster, "nowhere").why is Why.UNKNOWN_TOPIC
+
+
+def test_a_broker_ends_when_a_late_registration_of_its_last_process_replaces_it(cluster):
+    """Found by seed 347796335849441: the broker stayed fenced for ever."""
+    world, name, requests = cluster.world, cluster.outsider, []
+
+    class Tap(NullObserver):
+        def sent(self, world, source, to, envelope):
+            requests.extend([envelope] * isinstance(envelope.body, Register))
+
+    world.observers.append(Tap())
+    for network in (Island(name), Perfect()):
+        world.network = network
+        world.crash(name)
+        world.start(name)
+        cluster.run(500)
+    world.network = Island(name)
+    cluster.run(4_000)
+    active = world.hosts[cluster.active()]
+    world.input(active, lambda: active.node.deliver(requests[0], "@late#0", *world.times(active)))
+    cluster.run(100)
+    world.network = Perfect()
+    cluster.until(lambda: world.hosts[name].node is None)
+    assert "a late registration" in world.hosts[name].stopped

@@ -151,11 +151,15 @@ def expiry_asked(living: Living) -> None:
 
 
 def expiry_young(living: Living) -> None:
-    """Forge an event: records of the table expired, although its configs disable expiry by age and size."""
-    partition = living.partition_of("table")
+    expiry_compacted(living, "expiring")
+
+
+def expiry_compacted(living: Living, topic: str = "table") -> None:
+    """Forge an event: all records expired, although the configs of their topic do not allow that."""
+    partition = living.partition_of(topic)
     host = living.leader_of(partition)
     end = replicas_of(host)[partition].log.end
-    name = f"table-{partition.index}"
+    name = f"{topic}-{partition.index}"
     living.happen(host, LogStartMoved(broker=1, partition=name, start=end, before=0, cause="retention.ms 1"))
 
 
@@ -186,7 +190,7 @@ FORGERIES: dict[str, list[Callable[[Living], None]]] = {
     "P24": [p24],
     "P25": [p25_limit, p25_value, p25_tombstone],
     "KEYS": [keys],
-    "EXPIRY": [expiry_asked, expiry_young],
+    "EXPIRY": [expiry_asked, expiry_young, expiry_compacted],
     "DELETED": [deleted],
     "START": [start],
     "TIME": [time],
