@@ -1,6 +1,6 @@
 """Checks retention, compaction and deletion by the contents of the records.
 
-    P21      Consumers get the records that were committed, also from a compacted log.
+    P21      Consumers get the records that were committed, also from a compacted log. A read skips none.
     P24      Replaying a compacted log results in the producer states that the replica has. Its index has each
              abort whose records exist, and none whose marker is gone.
     P25      The cleaner never compacts above the high watermark (KAFKA-13194). If a record is missing from a compacted
@@ -30,7 +30,7 @@ import msgspec
 from ...actors.errors import ErrorCode
 from ...actors.events.broker import LogStartMoved
 from ...actors.kernel import Address, Event
-from ...actors.messages.consume import Consumed, FindOffsets, OffsetsFound
+from ...actors.messages.consume import Consume, Consumed, FindOffsets, OffsetsFound
 from ...actors.messages.delete_records import DeleteRecords, RecordsDeleted
 from ...actors.messages.envelope import Envelope, Partition
 from ...actors.metadata.image import MetadataImage
@@ -41,7 +41,7 @@ from ...storage.log.abort_index import Abort
 from ...storage.log.log import CorruptLog, Log
 from ...storage.log.producer_state import ProducerStates
 from ...storage.log.recovery import read_start
-from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers
+from ...storage.records.batch import BatchHeader, Record, decode_batch, iter_headers, parse_header
 from ...storage.records.markers import Marker, decode_marker, in_transaction
 from ..oracle import Checker
 from ..state_views import DurableReader, ReplicaView, broker_of, images_of, leading_of, replicas_of
@@ -146,7 +146,7 @@ class LogContentsChecker(Checker):
 
     looks_at = frozenset(("broker",))
     says = (Consumed, RecordsDeleted, OffsetsFound)
-    hears = (DeleteRecords, FindOffsets)
+    hears = (DeleteRecords, FindOffsets, Consume)
 
     def __init__(self, run: RunView) -> None:
         self.run = run
@@ -154,7 +154,7 @@ class LogContentsChecker(Checker):
         self.contents: dict[Partition, Contents] = {}
         self._batches = Batches()
         self.asked: dict[Partition, int] = {}  # the highest offset that a client asked to delete up to
-        # the offset of each deletion request and the time of each search, by client and request
+        # the offset of each deletion and read, and the time of each search, by client and request
         self._requests: dict[tuple[str, int, Partition], int] = {}
         # a compacted log with its start, and its sealed segments, at the last check
         self._looked: dict[tuple[str, Partition], tuple[object, tuple[object, ...]]] = {}
@@ -328,6 +328,10 @@ class LogContentsChecker(Checker):
             for wanted in body.partitions:
                 self._requests[f"{envelope.incarnation}", body.id, wanted.partition] = wanted.offset
                 self.asked[wanted.partition] = max(self.asked.get(wanted.partition, 0), wanted.offset)
+        elif type(body) is Consume:
+            for read in body.partitions:
+                if read.partition in self.contents:
+                    self._requests[f"{envelope.incarnation}", body.id, read.partition] = read.offset
         elif type(body) is FindOffsets and len(body.queries) == 1 and (query := body.queries[0]).timestamp >= 0:
             self._requests[f"{envelope.incarnation}", body.id, query.partition] = query.timestamp
 
@@ -338,6 +342,9 @@ class LogContentsChecker(Checker):
                 contents = self.contents.get(part.partition)
                 if contents is not None and part.records is not None and part.error is ErrorCode.NONE:
                     self._served(source, part.partition, contents, bytes(part.records.data))
+                    asked = self._requests.get((f"{envelope.to_incarnation}", body.id, part.partition))
+                    if asked is not None and len(part.records):
+                        self._skipped(world.hosts[source], part.partition, asked, parse_header(part.records.data))
         elif type(body) is RecordsDeleted:
             for deleted in body.partitions:
                 offset = self._requests.get((f"{envelope.to_incarnation}", body.id, deleted.partition))
@@ -368,6 +375,15 @@ class LogContentsChecker(Checker):
                 if contents.records.get(record.offset, record) != record:
                     what = f"{source} served {record} of {partition.index}"
                     self.violated("P21", f"{what}, {contents.records[record.offset]} was committed")
+
+    def _skipped(self, host: Host, partition: Partition, asked: int, served: BatchHeader) -> None:
+        replica = replicas_of(host).get(partition)
+        if served.base_offset <= asked or replica is None or self.oracle.lossy.covers(host.name, replica.log.directory):
+            return
+        first = next((each for each in replica.log.batches_from(max(asked, replica.log.start)) if each.count), served)
+        if asked < first.next_offset <= served.base_offset:
+            what = f"{host.name} served {served.base_offset} of {partition.index} for {asked}"
+            self.violated("P21", f"{what}, but has a batch at {first.base_offset}")
 
     def _deleted(self, world: World, source: str, partition: Partition, offset: int) -> None:
         replica = replicas_of(world.hosts[source]).get(partition)

@@ -8,7 +8,7 @@
 `branches` needs the package coverage, and is much faster from Python 3.14 on.
 
 Each seed first runs without a change, and shows which of the changed statements it executes. Only those changes get a
-run of their own. Read each survivor: it is harmless, or the simulator lacks a check, a fault or a workload.
+run. Read each survivor: it is harmless, or the simulator lacks a check, a fault or a workload.
 """
 
 from __future__ import annotations
@@ -51,9 +51,9 @@ def run_changed(seed: int, ask: Ask, change: Sequence[Change]) -> Report:
 
 
 class Trial(NamedTuple):
-    """A change that a seed reaches."""
+    """Changes that a seed reaches."""
 
-    name: str
+    names: list[str]
     clean: Report
     seeds: int  # so far
     cpu_s: float  # that they take without a change
@@ -89,25 +89,34 @@ class Hunt:
     def _start(self, pool: Executor, seeds: Iterator[int], ask: Ask) -> tuple[Future[Any], Trial | None] | None:
         wanted = {name: change for name, change in self._living.items() if self._runs[name] < self._most_runs}
         while self._trials:
-            if (trial := self._trials.popleft()).name in wanted:
-                return pool.submit(run_changed, trial.clean.seed, ask, wanted[trial.name]), trial
+            trial = self._trials.popleft()
+            if changes := [change for name in trial.names for change in wanted.get(name, ())]:
+                return pool.submit(run_changed, trial.clean.seed, ask, changes), trial
         seed = next(seeds, None) if wanted else None
         return None if seed is None else (pool.submit(run_clean, seed, ask, wanted), None)
 
     def _reached(self, clean: Report, names: set[str]) -> None:
         self._count, self._cpu_s = self._count + 1, self._cpu_s + clean.cpu_s
-        if clean.ok:
-            self._trials.extend(Trial(name, clean, self._count, self._cpu_s) for name in sorted(names))
-        else:
+        if not clean.ok:
             print(f"without a change, {clean.sentence()}", flush=True)
+            return
+        # Changes that seldom alter a run share one, unless they replace the same text.
+        seldom = (name for name in sorted(names & self._living.keys()) if 8 * self._differed[name] < self._runs[name])
+        together = list({self._living[name][0].stands: name for name in seldom}.values())
+        for group in (together, *([name] for name in sorted(names.difference(together)))):
+            self._trials.append(Trial(group, clean, self._count, self._cpu_s))
 
     def _tried(self, trial: Trial, report: Report) -> None:
-        self._runs[trial.name] += 1
-        self._differed[trial.name] += report.trace != trial.clean.trace
-        if not report.ok and trial.name in self._living:
-            del self._living[trial.name]
+        differs = report.trace != trial.clean.trace or not report.ok
+        if differs and len(trial.names) > 1:
+            self._trials.extend(trial._replace(names=[name]) for name in trial.names)
+            return
+        self._runs.update(trial.names)
+        self._differed.update(trial.names if differs else ())
+        if not report.ok and (name := trial.names[0]) in self._living:
+            del self._living[name]
             how = f"{report.broken} in seed {report.seed}, after {trial.seeds} seeds and {trial.cpu_s:.0f} s"
-            print(f"caught {self._titles[trial.name]}: {how}", flush=True)
+            print(f"caught {self._titles[name]}: {how}", flush=True)
 
 
 def main() -> None:

@@ -170,6 +170,20 @@ def deleted(living: Living) -> None:
     living.say(living.leader_of(partition), "@expiring-admin#1", answer)
 
 
+def p21_skipped(living: Living) -> None:
+    partition = living.partition_of("table")
+    host = living.leader_of(partition)
+    log: Any = replicas_of(host)[partition].log
+    last = [header for header in log.batches_from(log.start) if header.next_offset <= replicas_of(host)[partition].hw][
+        -1
+    ]
+    living.lives._requests["1", 7, partition] = log.start
+    part = ConsumedPartition(
+        partition, ErrorCode.NONE, records=Payload(bytes(log.read(last.base_offset, 1, limit=last.next_offset)))
+    )
+    living.say(host, "@table-reader#1", Consumed(7, [part]))
+
+
 def time(living: Living) -> None:
     partition = living.partition_of("expiring")
     living.lives._requests["1", 7, partition] = 0
@@ -186,7 +200,7 @@ def start(living: Living) -> None:
 
 
 FORGERIES: dict[str, list[Callable[[Living], None]]] = {
-    "P21": [p21_contents],
+    "P21": [p21_contents, p21_skipped],
     "P24": [p24],
     "P25": [p25_limit, p25_value, p25_tombstone],
     "KEYS": [keys],
