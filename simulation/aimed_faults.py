@@ -4,8 +4,8 @@ Such a step is a *site*: an event, a kind of message that the server sends, or a
 together with the two functions that have called the disk. A fault at a random time hardly ever meets the moment after
 a site. Here the nth occurrence of a site gets one with the probability 3/n, so rare sites get nearly all the faults.
 
-A seed aims at half of the sites of its profile, and at a few others. The nemesis records the faults with their times,
-so a schedule needs no aiming.
+A seed aims at up to half of the sites of its profile, and at a few others. The nemesis records the faults with their
+times, so a schedule needs no aiming.
 """
 
 from __future__ import annotations
@@ -30,8 +30,10 @@ from .profiles import Profile
 from .state_views import broker_of
 from .world import Host, NullObserver, World
 
-IN_PROFILE, OUTSIDE = 0.5, 0.03
-"""The shares of the sites that a seed aims at."""
+SHARES, OUTSIDE = (0.15, 0.3, 0.5), 0.06
+"""The shares of its profile's sites that a seed may aim at, and the factor for the other sites. With few sites, a
+server that starts again gets past its first steps, and the faults meet later ones.
+"""
 
 SURE = 3  # so many occurrences of a site get a fault, unless the cluster rests
 FIRST_US = 500_000  # a cluster that never forms tests little
@@ -53,6 +55,7 @@ class AimedFaults(NullObserver):
         self._nemesis, self._world = nemesis, nemesis.world
         self._of_profile = re.compile(profile.sites).search
         self._random = self._world.random("aim")
+        self._share = self._random.choice(SHARES)
         self._seen: Counter[str] = Counter()
         self._aims: dict[str, bool] = {}
         self._rests_until = FIRST_US
@@ -79,7 +82,7 @@ class AimedFaults(NullObserver):
     def _reach(self, host: str, site: str) -> None:
         aims = self._aims.get(site)
         if aims is None:
-            share = IN_PROFILE if self._of_profile(site) else OUTSIDE
+            share = self._share if self._of_profile(site) else self._share * OUTSIDE
             aims = self._aims[site] = self._world.random(f"aim/{site}").random() < share
         now = self._world.now
         self._seen[site] += 1

@@ -18,7 +18,7 @@ class Profile(NamedTuple):
 
 PROFILES = {
     "quorum": Profile(
-        "quorum|voters|controller|metadata",
+        "quorum|voters|controller|metadata|snapshots/",
         (("changes", "tools"), ("changes", "recreated"), ("voters",), ("changes", "levels")),
     ),
     "replication": Profile(

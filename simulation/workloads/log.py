@@ -109,9 +109,12 @@ class _ProducerOutlet:
             self._workload.over(token, "ok", base_offset + place if base_offset >= 0 else -1)
 
     def failed(self, tokens: Sequence[object], failure: Failure) -> None:
+        rates = self._workload.run.swarm.network
+        # Unlike TCP, such a network may deliver a copy of a refused request later, when the leader accepts it.
+        copied = failure.error.retriable and bool(rates.duplicate or rates.old_duplicate)
         for token in tokens:
             self._workload.failures[failure.why.value] = self._workload.failures.get(failure.why.value, 0) + 1
-            self._workload.over(token, "info" if failure.why is Why.UNKNOWN_OUTCOME else "fail", -1)
+            self._workload.over(token, "info" if failure.why is Why.UNKNOWN_OUTCOME or copied else "fail", -1)
 
     def flushed(self, token: object) -> None:
         pass
