@@ -1,4 +1,4 @@
-"""What a version has beside its schema: metadata, and rules that clients run. The registry only stores and merges them.
+"""The metadata of a version, and its rules, which clients run. The registry only stores and merges them.
 
 Each struct brings itself into one form, so that equal meanings compare equal. None stands for an empty field. An
 unknown field is refused, because a rule that is served in part may leave data unencrypted.

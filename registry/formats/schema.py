@@ -1,4 +1,4 @@
-"""What the registry and the commands need from a schema of any format."""
+"""The interface of a schema of any format, as the registry and the commands use it."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Validates the JSON of an Avro schema, and builds its types.
 
-It accepts what Avro's Java library accepts with its checks of namespaces and defaults turned off. What these checks
-would refuse becomes the objection, since Confluent's registry turns them on for a new schema.
+It accepts what Avro's Java library accepts with its checks of namespaces and defaults turned off. A failure of these
+checks becomes the objection, since Confluent's registry turns them on for a new schema.
 """
 
 from __future__ import annotations
