@@ -24,8 +24,10 @@ def run_command(arguments: argparse.Namespace) -> int:
         raise WrongUsage("there is no command to run, expected for example `barnabas run -- npm test`")
     config = with_options(named_config(arguments), arguments)
     from ..cluster.cluster import Cluster
-    from ..cluster.config.overrides import in_one_directory
+    from ..cluster.config.overrides import in_one_directory, with_request_log
 
+    if arguments.doctor:
+        config = with_request_log(config)
     default_signals()
     interrupt_on_ending_signals()
     with Cluster(config=in_one_directory(config)) as cluster:
@@ -40,7 +42,12 @@ def run_command(arguments: argparse.Namespace) -> int:
             export_access(cluster.access, FIRST_USER, path)
             places[ACCESS] = str(path)
         inherited = {name: value for name, value in os.environ.items() if name != ACCESS}  # it is of another cluster
-        return _call(words, inherited | places)
+        code = _call(words, inherited | places)
+        if arguments.doctor:
+            from .doctor import after_command
+
+            return after_command(cluster.formatted, arguments, code)
+        return code
 
 
 def _call(words: list[str], environment: dict[str, str]) -> int:

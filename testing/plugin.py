@@ -111,6 +111,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("kafka_listeners", "more listeners of Kafka fixtures, one TOML table in each line", type="linelist")
     parser.addini("kafka_shared", "whether all xdist workers share the fixture `kafka`", type="bool", default=False)
     parser.addini("kafka_registry", "whether the fixture `kafka` always has a registry", type="bool", default=False)
+    parser.addini("kafka_doctor_skip", "rules that --kafka-doctor does not apply", type="args")
+    parser.addini("kafka_doctor_clients", "patterns for the client ids of the application", type="args")
+    option = parser.getgroup("kafka", "Kafka (Barnabas)").addoption
+    option("--kafka-doctor", action="store_true", help="report risky behaviour of Kafka clients")
+    option("--kafka-doctor-skip", action="append", default=[], metavar="RULE", help="turn this rule off")
+    option("--kafka-doctor-client", action="append", default=[], metavar="PATTERN", help="the application's client ids")
+    option("--kafka-doctor-json", metavar="FILE", help="also write the doctor's report to this file, as JSON")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -120,6 +127,10 @@ def pytest_configure(config: pytest.Config) -> None:
         "kafka_topic(partitions=-1, replication=-1, configs=None): options of the fixture `kafka_topic`",
     ):
         config.addinivalue_line("markers", marker)
+    if config.getoption("kafka_doctor"):
+        from .doctor import Doctor
+
+        config.pluginmanager.register(Doctor(config, _fixtures(config)), "barnabas-doctor")
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -6,6 +6,7 @@ from ..common.arguments import ACCESS, BOOTSTRAP, DATA_VARIABLE, Commands
 from ..common.cluster_options import add_cluster_options
 from ..common.registry_options import REGISTRY
 from . import on_demand
+from .doctor import add_doctor_options
 
 SERVERS = "KAFKA_BOOTSTRAP_SERVERS"
 
@@ -26,5 +27,6 @@ def register(commands: Commands) -> None:
     )
     run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
     add_cluster_options(run)
+    add_doctor_options(run)
     run.add_argument("words", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="the command and its arguments")
     run.set_defaults(run=on_demand("run", "run_command"))

@@ -124,6 +124,11 @@ def with_secure(config: ClusterConfig, *, secure: bool) -> ClusterConfig:
     return _checked(replace(config, cluster=replace(config.cluster, secure=secure)))
 
 
+def with_request_log(config: ClusterConfig) -> ClusterConfig:
+    """Let the brokers log the requests of Kafka clients, which they do if they allow faults."""
+    return replace(config, cluster=replace(config.cluster, faults="allowed"))
+
+
 def for_chaos(config: ClusterConfig) -> ClusterConfig:
     """Allow every kind of fault: in the nodes, and on the links between them."""
     return replace(config, cluster=replace(config.cluster, faults="allowed", links="proxied"))

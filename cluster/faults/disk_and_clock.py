@@ -74,6 +74,11 @@ def control_directory(formatted: FormattedCluster) -> Path:
     return formatted.directory / CONTROL
 
 
+def request_directory(formatted: FormattedCluster) -> Path:
+    """Return the directory of the request log. Raises ClusterRefused if faults are not allowed."""
+    return control_directory(formatted) / REQUESTS
+
+
 def injected(directory: Path) -> Injection:
     """Return the faults that were last injected into the node with this data directory."""
     try:

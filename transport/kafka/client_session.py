@@ -45,7 +45,7 @@ class SessionLogin(Protocol):
 class ClientSession:
     """One client on one connection. Actors answer to `route`. `host` is empty if the client's address is unknown."""
 
-    __slots__ = ("busy_s", "host", "identity", "login", "omitted", "port", "route")
+    __slots__ = ("busy_s", "host", "identity", "library", "login", "omitted", "port", "route")
 
     def __init__(self, route: str, host: str = "", port: int = 0) -> None:
         self.route = route
@@ -53,5 +53,6 @@ class ClientSession:
         self.port = port
         self.identity = Identity(ANONYMOUS, host)  # a login or a certificate changes it
         self.login: SessionLogin | None = None  # None: the listener has neither TLS nor SASL
+        self.library = ""  # known only if the cluster logs requests
         self.busy_s = 0.0  # the time of its steps that no quota has counted yet
         self.omitted = OmittedPartitions()

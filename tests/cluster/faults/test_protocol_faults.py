@@ -3,6 +3,7 @@
 import json
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -14,7 +15,7 @@ from barnabas.cluster.directory.layout import ClusterRefused
 from barnabas.transport.kafka.api_keys import APIS
 from barnabas.transport.kafka.codec import Header, read_response, write_response
 from barnabas.transport.kafka.entries import layouts, refusals
-from barnabas.transport.kafka.faults.request_log import RequestLog, read_requests
+from barnabas.transport.kafka.faults.request_log import RequestLog, RequestTail, read_requests
 from barnabas.transport.kafka.messages import alter_configs
 from barnabas.transport.kafka.messages.alter_user_scram_credentials import (
     AlterUserScramCredentialsRequest,
@@ -71,6 +72,15 @@ def test_an_error_hits_only_its_partition_and_only_so_often(cluster, client, top
     logged = cluster.requests("Produce", topic=topic, partition=0)
     assert [request.fault for request in logged] == ["NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS", None]
     assert logged[0].body["topic_data"][0]["partition_data"][0]["records"]["count"] == 1
+    assert [request.errors for request in logged] == [["NOT_ENOUGH_REPLICAS"], ["NOT_ENOUGH_REPLICAS"], []]
+    assert sorted((each.partition, each.error, each.offsets) for each in logged[1].results) == [
+        (0, "NOT_ENOUGH_REPLICAS", None),
+        (1, None, (2, 3)),
+    ]
+    assert [result.offsets for fetch in cluster.requests("Fetch") for result in fetch.results] == [
+        (0, len(kept)),
+        (0, 4),
+    ]
 
 
 def test_a_fetch_by_topic_id_is_chosen_by_name_and_client(cluster, client, topic):
@@ -99,6 +109,7 @@ def test_a_connection_closes_at_the_chosen_moment(cluster, client, topic, when):
         assert client.hear(header).responses[0].partition_responses[0].base_offset == 1
     with pytest.raises(Closed):
         client.frame()
+    assert (cluster.requests("Produce")[-1].answered is not None) == (when == "answered")
     assert stored(cluster, topic) == ([b"a"] if when == "received" else [b"a", b"b"])
 
 
@@ -194,6 +205,17 @@ def test_the_request_log_keeps_only_the_newest_requests(cluster, client, topic, 
     for _ in range(100):
         log.write(request)
     assert 2 < len(read_requests(tmp_path)) < 20
+
+
+def test_a_tail_reads_each_request_once_while_files_fill_up(cluster, client, topic, tmp_path):
+    client.metadata(topic)
+    [request] = cluster.requests("Metadata", client_id="test")
+    log = RequestLog(tmp_path, 1, limit=2000)
+    with closing(RequestTail(tmp_path)) as tail:
+        for _ in range(20):
+            log.write(request)
+            log.write(request)
+            assert tail.poll() == [request, request]
 
 
 @pytest.mark.parametrize(

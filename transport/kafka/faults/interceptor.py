@@ -1,4 +1,4 @@
-"""Runs around the handler of each Kafka request: logs the request, and applies the oldest fault that matches."""
+"""Runs around the handler of each Kafka request: logs it and its answer, and applies the oldest matching fault."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from ..entries.layouts import Subject, levels_of, narrowed, subjects
 from ..entries.refusals import Path, Refusal, Split, Splitter, merged
 from ..messages.alter_configs import AlterConfigsRequest
 from ..messages.alter_user_scram_credentials import AlterUserScramCredentialsRequest
+from ..messages.api_versions import ApiVersionsRequest
 from ..messages.fetch import FetchRequest
 from ..messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from ..messages.metadata import MetadataRequest
@@ -25,8 +26,10 @@ from ..messages.sasl_authenticate import SaslAuthenticateRequest
 from ..metadata_view import MetadataView
 from ..request_context import Handler, Rejected, RequestContext
 from ..wire import Schema
+from .libraries import library_of
 from .request_log import Request, RequestLog
 from .rules import FaultRule, FaultRules
+from .summaries import answer_to, some_keys
 
 FOR_EVER_MS = 2**31 - 1
 MESSAGE = "A protocol fault was injected."
@@ -48,19 +51,26 @@ class Interceptor:
         self, run: Handler, request: Schema, context: RequestContext, connection: Connection
     ) -> Schema | None:
         """Return the response to a request, as `run` does. Raises Rejected to close the connection."""
+        if isinstance(request, ApiVersionsRequest) and not context.session.library:
+            context.session.library = library_of(request.client_software_name, context.version, context.client)
         whole = narrowed(Subject(), request, "group", self._topic_name)
         named = list(subjects(request, levels_of(context.header.api, context.version), whole, self._topic_name))
         name, rule = await self._claim(request, context, named)
-        self._log.write(self._entry(request, context, named, rule))
+        self._log.write(entry := self._entry(request, context, named, rule))
         if rule is None and isinstance(request, FetchRequest):
             # A consumer fetches ahead, so its next fetch already waits for records when a test adds a fault.
-            response = await self._apply(name, None, run, request, context, connection)
+            response = await self._apply(name, None, run, request, context, connection, entry)
             name, rule = ("", None) if connection.closing else await self._claim(request, context, named)
             if rule is None:
-                return response
-            self._log.write(self._entry(request, context, named, rule))
+                return response if connection.closing else self._answered(entry, response)
+            self._log.write(entry := self._entry(request, context, named, rule))
             request = replace(request, max_wait_ms=0)
-        return await self._apply(name, rule, run, request, context, connection)
+        return self._answered(entry, await self._apply(name, rule, run, request, context, connection, entry))
+
+    def _answered(self, entry: Request, response: Schema | None) -> Schema | None:
+        if response is not None:
+            self._log.write(answer_to(entry, response, self._topic_name))
+        return response
 
     async def _apply(
         self,
@@ -70,6 +80,7 @@ class Interceptor:
         request: Schema,
         context: RequestContext,
         connection: Connection,
+        entry: Request,
     ) -> Schema | None:
         early_ms = rule.delay_ms if rule is not None and rule.when == "received" else 0
         if early_ms or connection in self._held:
@@ -85,6 +96,7 @@ class Interceptor:
         if rule.when != "received":  # earlier requests get their responses
             await context.until(lambda: connection.exchanges[0] is context, FOR_EVER_MS)
         if rule.when == "answered" and response is not None:
+            self._answered(entry, response)
             connection.send(write_response(context.header, response))
         raise Rejected(f"a protocol fault for {rule.api} asks for it")
 
@@ -153,6 +165,7 @@ class Interceptor:
 
     def _entry(self, request: Schema, context: RequestContext, named: list[Subject], rule: FaultRule | None) -> Request:
         session = context.session
+        topics = {subject.topic: self._view.topic(subject.topic) for subject in named if subject.topic}
         return Request(
             time=wall_ns() / 1e9,
             node=self._node,
@@ -161,10 +174,14 @@ class Interceptor:
             version=context.version,
             client_id=context.client,
             groups=list(dict.fromkeys(subject.group for subject in named if subject.group)),
-            topics=list(dict.fromkeys(subject.topic for subject in named if subject.topic)),
+            topics=list(topics),
             partitions=[(topic, index) for _, topic, index in named if topic and index is not None],
             fault=None if rule is None else rule.effect,
             body=_without_records(request) if isinstance(request, ProduceRequest) else _without_secrets(request),
+            number=context.number,
+            library=session.library,
+            partition_counts={name: topic.partitions for name, topic in topics.items() if topic is not None},
+            keys=some_keys(request) if isinstance(request, ProduceRequest) else [],
         )
 
 
