@@ -14,7 +14,7 @@ Running = Callable[..., AbstractContextManager[None]]
 def member(kafka: str, topic: str) -> closing[Consumer]:
     """Return a consumer of the topic, in the group with the topic's name."""
     group = {"group.id": topic, "auto.offset.reset": "earliest", "enable.auto.commit": False}
-    consumer = Consumer({"bootstrap.servers": kafka, "fetch.wait.max.ms": 100, **group})
+    consumer = Consumer({"bootstrap.servers": kafka, "fetch.wait.max.ms": 100, "heartbeat.interval.ms": 500, **group})
     consumer.subscribe([topic])
     return closing(consumer)
 

@@ -16,12 +16,15 @@ Running = Callable[..., AbstractContextManager[None]]
 def member(kafka: str, topic: str, isolation: str = "read_committed") -> closing[KafkaConsumer]:
     """Return a consumer of the topic, in the group with the topic's name."""
     group = {"group_id": topic, "auto_offset_reset": "earliest", "enable_auto_commit": False}
-    return closing(KafkaConsumer(topic, bootstrap_servers=kafka, isolation_level=isolation, **group))
+    consumer = KafkaConsumer(topic, bootstrap_servers=kafka, isolation_level=isolation, **group)
+    # kafka-python 3.0.13 joins again when it learns the partitions, and stalls if a poll times out during that join.
+    consumer.partitions_for_topic(topic)
+    return closing(consumer)
 
 
 def records(consumer: KafkaConsumer, stop: Event) -> Iterator[ConsumerRecord]:
     while not stop.is_set():
-        for batch in consumer.poll(timeout_ms=200, max_records=1).values():
+        for batch in consumer.poll(timeout_ms=200 if consumer.assignment() else 5000, max_records=1).values():
             yield from batch
 
 
