@@ -24,8 +24,7 @@ def orders(kafka: str, kafka_topic: str) -> list[bytes]:
     producer = Producer({"bootstrap.servers": kafka, "enable.idempotence": True})
     for value in values:
         producer.produce(kafka_topic, value, partition=0, on_delivery=lambda error, _: errors.append(error))
-    producer.flush(30)
-    assert errors == [None] * len(values)
+    assert producer.flush(30) == 0 and all(error is None for error in errors), errors
     return values
 
 

@@ -76,7 +76,7 @@ async def open_accounts(kafka: str, topic: str, names: list[bytes], repaired: bo
     for name in names:
         older.produce(topic, b"credited", key=name, on_delivery=lambda error, _: errors.append(error))
     await asyncio.to_thread(older.flush)
-    if errors != [None] * len(names):
+    if any(error is not None for error in errors):
         raise RuntimeError(f"a credit was not delivered: {errors}")
 
 

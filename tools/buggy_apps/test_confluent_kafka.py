@@ -54,8 +54,8 @@ def deliver(producer: Producer, topic: str, value: bytes | None) -> None:
     errors: list[KafkaError | None] = []
     producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error))
     producer.flush()
-    if errors != [None]:
-        raise RuntimeError(f"{value!r} was not delivered: {errors}")
+    if (error := errors[0]) is not None:
+        raise KafkaException(error)
 
 
 def take_payments(kafka: str, topic: str, amounts: list[bytes], repaired: bool) -> None:
@@ -134,9 +134,9 @@ def bill_once(stop: Event, kafka: str, source: str, target: str, repaired: bool)
                 if repaired:
                     retrying(producer.send_offsets_to_transaction, [place(message, plus=1)], generation)
                 retrying(producer.commit_transaction)
-            except (KafkaException, RuntimeError) as error:
+            except KafkaException as error:
                 retrying(producer.abort_transaction)
-                if not (isinstance(error, KafkaException) and error.args[0].txn_requires_abort()):
+                if not error.args[0].txn_requires_abort():
                     raise
                 read_again(consumer, message)
                 continue
