@@ -28,7 +28,7 @@ def fails(test: str, *flags: str, show: bool) -> bool:
     if done.returncode not in (0, 1):  # pytest itself has failed, for example at an unknown flag
         sys.exit(f"{' '.join(command)} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
     if show and done.returncode:
-        print(done.stdout, file=sys.stderr)
+        print(done.stdout + done.stderr, file=sys.stderr)
     return done.returncode == 1
 
 
