@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from functools import partial
 from types import FrameType
@@ -21,9 +21,10 @@ from ..actors.kernel import Address, Event
 from ..actors.messages.envelope import Envelope
 from ..storage.disk.interface import Generation
 from .fault import Fault, Micros
-from .moves.disks import DiskFull
+from .moves.disks import DiskFull, files
 from .moves.network import Cut
 from .moves.processes import ClientCrash, Crash, KillWithin, Pause, PowerLoss, Stopped
+from .moves.storage_corruption import BitRot
 from .nemesis import Nemesis
 from .network import both_ways
 from .profiles import Profile
@@ -43,7 +44,7 @@ STARTING_US = (1_000, 5_000, 30_000)  # the latest time of a second fault after 
 ABSENT_US = (100_000, 1_000_000, 3_500_000)  # up to more than a session
 REST_US = (0, 0, 100_000, 1_000_000)  # after a fault has ended, so that the cluster gets to other sites
 NEW_CLIENT = 0.25  # the share of the faults beside which a client starts again, and so takes its first steps
-KINDS = ("crash", "power", "power", "crash and power", "within", "stop", "full", "all", "isolate", "pause")
+KINDS = ("crash", "power", "power", "crash and power", "within", "stop", "full", "all", "isolate", "pause", "rot")
 
 _NUMBER = re.compile(r"[0-9a-f]{16,}|\d+")
 
@@ -133,8 +134,21 @@ class AimedFaults(NullObserver):
                         hold=random.random() < 0.5,
                     ),
                 )
+            case "rot":
+                yield from self._rot(host)
+                yield random.choice(DOWN_US), Crash(host, for_us)
             case "pause":
                 yield 0, Pause(host, random.choice(ABSENT_US))
+
+    def _rot(self, host: str) -> Iterator[tuple[Micros, Fault]]:
+        """Flip a bit. Each kind of file is equally likely, because most files are segments and their indexes."""
+        disk, kinds = self._nemesis.disk(host), defaultdict(list)
+        for path in files(disk):
+            if disk.size(path) and self._nemesis.budget.may_spoil(host, path):
+                kinds[_NUMBER.sub("#", path.rpartition("/")[2])].append(path)
+        if kinds:
+            path = self._random.choice(self._random.choice(list(kinds.values())))
+            yield 0, BitRot(host, path, self._random.randrange(disk.size(path) or 1), self._random.randrange(8))
 
 
 def _name(value: object) -> str:

@@ -51,6 +51,7 @@ class LastingFault(NamedTuple):
 
     def strike(self, nemesis: Nemesis, brokers: list[str]) -> None:
         nemesis.note("lasting", self.sentence())
+        nemesis.lasting = True
         if self.hung_disk:
             nemesis.world.hosts[self.broker].hung_until = NEVER
         else:

@@ -150,6 +150,7 @@ class Machines:
                 listed,
                 broadcasts=listed,
                 listeners={LISTENER: f"{boot.name}:9092"} if kafka else {},
+                rack=f"rack-{number % self.shape.racks}" if self.shape.racks else "",
                 boot_id=f"{boot.name}/{self.boots[boot.name]}",
                 # small values, so that brokers often need several steps to apply their new roles
                 grace_ms=self.stray_grace_ms,

@@ -73,6 +73,7 @@ class Nemesis(NullObserver):
         self.log: list[Note] = []
         self.faults: Counter[str] = Counter()  # by kind; without the consequences of the faults
         self.healed = False
+        self.lasting = False  # after the repair, one more fault lasts (`lasting_faults`)
         self._record = record
         # By host: draws how long it stays down.
         self._downs: dict[str, Random] = {name: world.random(f"nemesis/down/{name}") for name in servers}
@@ -122,7 +123,7 @@ class Nemesis(NullObserver):
         """Repair everything: all processes run, the network works, disks have room, and clocks have their
         normal speed. Without `start_clients`, the clients that their workloads have stopped stay stopped.
         """
-        self.healed = True
+        self.healed, self.lasting = True, False
         self.note("heal", "everything")
         self.network.heal()
         for source in [*self.servers, *self.clients]:

@@ -14,7 +14,7 @@ PREMISES = (
     "R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9", "R10", "R11", "R13", "R15", "Q1", "Q2", "Q3", "Q4",
     "P1", "P2", "P3", "P4", "P5", "P6", "P7", "P8", "P9", "P10", "P11", "P12", "P13", "P14", "P15", "P16", "P17", "P18",
     "P19", "P20", "P21", "P22", "P24", "P25", "P25 log", "P25 marker", "P25 tombstone",
-    "COUNTED", "DELETED", "DURABLE", "EXPIRY", "KEYS", "PRISTINE", "REOPENED", "START", "TIME",
+    "COUNTED", "DELETED", "DURABLE", "EXPIRY", "KEYS", "PRISTINE", "REOPENED", "START", "TIME", "TRIAL",
     "FRESH", "GROW", "PLAN", "ROOM", "L7", "L11", "G1", "G2", "G3", "G4", "G5", "G6", "G7", "G8", "G9", "GL2",
     "T1", "T1 offsets", "T1 partitions", "T1 whole", "T2", "T3", "T4", "T4 zombie", "T5", "T6", "T6 fenced", "T7", "T9",
     "T10", "V1 late EndTxn", "V1 late TxnOffsetCommit", "ABORTED", "LSO", "LSO behind", "READ", "READ compacted",

@@ -21,6 +21,7 @@ from .invariants.run_view import RunView
 from .invariants.snapshots import SnapshotsChecker
 from .invariants.transaction_coordinators import TransactionCoordinatorsChecker
 from .invariants.transactions import TransactionsChecker
+from .invariants.trial_restarts import TrialRestartsChecker
 from .oracle import Checker
 from .workload import Command, Workload
 from .workloads.admin_tools import AdminToolsWorkload
@@ -66,6 +67,7 @@ def families(run: RunView) -> list[Checker]:
         LogContentsChecker(run),
         *[LevelsChecker(run)] * ("levels" in run.swarm.workloads),
         KafkaConnectionsChecker(),
+        *[TrialRestartsChecker()] * bool(run.swarm.profile),
         *(_of_transactions(run, groups) if "transactions" in run.swarm.workloads else ()),
     ]
 

@@ -27,6 +27,7 @@ import msgspec
 
 from ..actors.levels import HIGHEST_LEVEL
 from ..storage.disk.memory import Killed
+from ..storage.records import compiled
 from . import beyond_budget as beyond
 from .aimed_faults import AimedFaults
 from .analysis import analyse
@@ -388,7 +389,7 @@ def replay(schedule: Schedule, options: Options | None = None) -> Report:
 def measured(simulation: Simulation, body: Callable[[], list[str]], seconds: float = 0.0) -> Report:
     """Run the body of a simulation, and return the report. The body may end with an exception."""
     wall, cpu = time.perf_counter(), time.process_time()
-    with _uncollected():
+    with _uncollected(), _extension(allowed=simulation.swarm.shape.compiled):
         wrong, at_us = _guarded(simulation, body)
         report = _report(simulation, wrong, time.perf_counter() - wall, time.process_time() - cpu, seconds)
     report.broken_at_us = at_us
@@ -405,6 +406,16 @@ def _uncollected() -> Iterator[None]:
     finally:
         if was:
             gc.enable()
+
+
+@contextmanager
+def _extension(*, allowed: bool) -> Iterator[None]:
+    was = compiled.IN_USE
+    compiled.IN_USE = was and allowed
+    try:
+        yield
+    finally:
+        compiled.IN_USE = was
 
 
 def _guarded(simulation: Simulation, body: Callable[[], list[str]]) -> tuple[list[str], int | None]:

@@ -41,6 +41,8 @@ class Shape(msgspec.Struct, frozen=True):
     delivery_timeout_ms: int = 30_000  # of native producers; with a short one they give records up, and go on
     unsafe_acks: int = 1  # of every other unsafe producer; with -1 it is not idempotent, so it may repeat records
     fetch_bytes: int = 1 << 20  # the limit of an answer to a native consumer
+    racks: int = 0  # the brokers take them in turn
+    compiled: bool = True  # False: brokers do without the C extension, which must not change the run
 
 
 class Times(msgspec.Struct, frozen=True):

@@ -212,6 +212,8 @@ def _shape(random: Random, usual: Random, *, clusters: bool) -> Shape:
         unsafe_acks=usual.choice((1, -1)),
         fetch_bytes=usual.choice((1 << 20, 1 << 20, 20_000)),
         first_id=usual.choice((1, 1, 1, 0)),
+        racks=usual.choice((0, 0, 2, 3)),
+        compiled=usual.random() < 0.8,
     )
 
 

@@ -8,6 +8,7 @@ from typing import cast
 
 from ...actors.broker.log_directories import key_of
 from ...storage.checkpoint import LOG_STARTS, RECOVERY_POINTS, read_offsets
+from ...storage.disk.interface import DiskReader
 from ...storage.log.leader_epochs import LeaderEpochCache
 from ...storage.log.log import Log
 from ...storage.log.recovery import EPOCH_CHECKPOINT, RecoverLog
@@ -23,14 +24,10 @@ class LogRecoveryChecker(Checker):
         for name in sorted(world.hosts):
             host = world.hosts[name]
             for partition, replica in sorted(replicas_of(host).items()):
-                directory = replica.log.directory
-                key = key_of(directory)
-                if key is None or self.oracle.lossy.covers(name, directory):
-                    continue
-                points = read_offsets(host.disk, RECOVERY_POINTS).offsets or {}
-                starts = read_offsets(host.disk, LOG_STARTS).offsets or {}
                 log = cast("Log", replica.log)
-                job = RecoverLog(directory, points.get(key, 0), log_start=starts.get(key, 0), settings=log.settings)
+                if self.oracle.lossy.covers(name, log.directory):
+                    continue
+                job = recovery_of(host.disk, log)
                 first, second = job.run(host.disk), job.run(host.disk)
                 self.premise("REOPENED")
                 where = f"{name} ({partition.topic[:6]}-{partition.index})"
@@ -45,6 +42,14 @@ class LogRecoveryChecker(Checker):
                     self.violated("REOPENED", f"{where} has the epochs {log.epochs.entries}, its checkpoint {epochs}")
                 if first.end != second.end or first.epochs != second.epochs:
                     self.violated("REOPENED", f"{where} is recovered as {first}, and then as {second}")
+
+
+def recovery_of(disk: DiskReader, log: Log) -> RecoverLog:
+    """Return the job with which a broker would read this log at a start from this disk."""
+    key = key_of(log.directory)
+    assert key is not None, "a log is in the directory of a partition"
+    points, starts = (read_offsets(disk, name).offsets or {} for name in (RECOVERY_POINTS, LOG_STARTS))
+    return RecoverLog(log.directory, points.get(key, 0), log_start=starts.get(key, 0), settings=log.settings)
 
 
 def _epochs_of(cache: LeaderEpochCache, log: Log) -> list[int]:

@@ -14,11 +14,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple, cast
 
 from ...actors.clients.admin import AdminActor
 from ...actors.clients.commands import AlterCluster, Failure, Why
 from ...actors.clients.leadership_cache import LeadershipCache
+from ...actors.controller.placement import Candidate
+from ...actors.controller.replica_balancer import extended, rebalanced
 from ...actors.errors import ErrorCode
 from ...actors.kernel import Incarnation, Message
 from ...actors.messages.admin import (
@@ -199,10 +201,7 @@ class ChangesWorkload(Workload):
         """L7: Check that each partition has the last requested replicas, if these are known."""
         if self.settings["drains"]:
             return
-        hosts = self.world.hosts.values()
-        images = [image for host in hosts for actor, image in images_of(host) if actor == "controller"]
-        image = max(images, key=lambda image: image.end)  # a controller that lost its disk permanently has no metadata
-        assert isinstance(image, MetadataImage)
+        image = self._newest_image()
         for (topic, index), replicas in sorted(self._intended.items()):
             state = image.partitions[Partition(image.topic_ids[topic], index)]
             if replicas is not None and state.replicas != tuple(replicas):
@@ -234,7 +233,7 @@ class ChangesWorkload(Workload):
 
     def _draw_change(self) -> None:
         if self.run.workload.topics:
-            moves = (self._move, self._move, self._move, self._cancel)
+            moves = (self._move, self._move, self._move, self._plan, self._cancel)
             drains = (self._drain,) if self.settings["drains"] else ()
             self.ask(self.chance.choice((*moves, *drains, self._elect, self._balance, self._alter, self._grow))())
 
@@ -255,6 +254,28 @@ class ChangesWorkload(Workload):
                 replicas[0] = 99
             targets.append((topic, index, replicas))
         return MovePartitions(targets)
+
+    def _plan(self) -> Command:
+        """Execute the plan of `barnabas reassign` for some brokers. Sometimes it gives all partitions more replicas."""
+        image = self._newest_image()
+        chosen = self.chance.sample(self.brokers, self.chance.randint(min(2, len(self.brokers)), len(self.brokers)))
+        candidates = [Candidate(state.id, state.rack) for state in image.brokers.values() if state.id in chosen]
+        states = {(image.topics[topic].name, index): state for (topic, index), state in image.partitions.items()}
+        ours = [place for place in self.run.workload.places() if place in states]
+        placed = {place: states[place].target or states[place].replicas for place in ours}
+        if len(candidates) < max(map(len, placed.values()), default=len(self.brokers) + 1):
+            return self._move()
+        short = [place for place, replicas in placed.items() if len(replicas) < len(candidates)]
+        more = self.chance.random() < 0.3
+        plan = extended(placed, short, len(candidates), candidates) if more else rebalanced(placed, candidates)
+        targets = [(topic, index, list(replicas)) for (topic, index), replicas in sorted(plan.items())]
+        return MovePartitions(targets) if targets else self._move()
+
+    def _newest_image(self) -> MetadataImage:
+        """A controller that is down, or has lost its disk permanently, has no metadata."""
+        hosts = self.world.hosts.values()
+        images = [image for host in hosts for actor, image in images_of(host) if actor == "controller"]
+        return cast("MetadataImage", max(images, key=lambda image: image.end, default=None) or MetadataImage())
 
     def _cancel(self) -> Command:
         topic, index = self._place()

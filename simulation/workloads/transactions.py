@@ -297,9 +297,10 @@ class TransactionsWorkload(Workload):
         return bool(self.settings.get("abandons")) and self.checker.has_open(writer.transactional_id)
 
     def _healthy(self) -> bool:
+        """Beside a lasting fault the metadata looks healthy until the broker gives way, for which L11 has the limit."""
         states = self.run.metadata.partitions.values()
         in_sync = all(state.leader >= 0 and set(state.isr) == set(state.replicas) for state in states)
-        return in_sync and Convergence(self.run).brokers_unfenced()
+        return in_sync and not self.run.nemesis.lasting and Convergence(self.run).brokers_unfenced()
 
     def told(self, transaction: Transaction, commit: bool) -> None:
         """A producer has reported the outcome of a transaction."""

@@ -29,6 +29,7 @@ The disk has no delays. The simulated flusher adds them.
 from __future__ import annotations
 
 from collections.abc import Collection, MutableSequence, Sequence
+from pickle import dumps, loads  # much faster than `deepcopy`
 from random import Random
 from typing import Literal
 
@@ -423,6 +424,12 @@ class MemoryDisk:
     def chance(self, seed: int) -> None:
         """Make all later random decisions depend on `seed` alone, and not on earlier decisions."""
         self._random = Random(seed)
+
+    def copy(self, random: Random) -> MemoryDisk:
+        """Return a sound disk with the same written and durable state, to try a crash or a power failure on."""
+        other = MemoryDisk(random)
+        other._root, other._journal, other._versions = loads(dumps((self._root, self._journal, self._versions)))
+        return other
 
     def wipe(self) -> None:
         """Replace this disk by an empty one."""

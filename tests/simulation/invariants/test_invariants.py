@@ -13,6 +13,7 @@ from typing import Any, cast
 import pytest
 from msgspec.structs import replace
 
+from barnabas.actors.broker.log_directories import key_of
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.kernel import Payload
 from barnabas.actors.messages.brokers import IsrChange
@@ -27,9 +28,11 @@ from barnabas.actors.metadata.snapshot import write_snapshot
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
 from barnabas.simulation.invariants.snapshots import SnapshotsChecker
+from barnabas.simulation.invariants.trial_restarts import TrialRestartsChecker
 from barnabas.simulation.log_mirror import Line
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import raft_of
+from barnabas.storage.checkpoint import RECOVERY_POINTS, write_offsets
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log
 from barnabas.storage.log.settings import LogSettings
@@ -167,6 +170,26 @@ def reopened(calm: Calm) -> None:
     calm.sim.budget.spoilt(calm.follower.name, "other-0/0.log")
     calm.replica(calm.follower).log.end += 1
     calm.sim.oracle.at_rest(calm.world)
+
+
+def _try_restart(calm: Calm) -> None:
+    checker = TrialRestartsChecker()
+    checker.oracle = calm.sim.oracle
+    checker.handled(calm.world, calm.follower)
+
+
+def trial_damaged(calm: Calm) -> None:
+    """The checkpoint is flushed before its records."""
+    disk, log = cast(MemoryDisk, calm.follower.disk), calm.replica(calm.follower).log
+    write_offsets(disk, RECOVERY_POINTS, {key_of(log.directory): log.end + 1})
+    disk.restore(disk.snapshot())
+    _try_restart(calm)
+
+
+def trial_short(calm: Calm) -> None:
+    log = calm.replica(calm.follower).log
+    log.end = log._safe_end = log.end + 1
+    _try_restart(calm)
 
 
 def r10(calm: Calm) -> None:
@@ -464,6 +487,7 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
     "Q3": [q3],
     "Q4": [q4],
     "REOPENED": [reopened],
+    "TRIAL": [trial_damaged, trial_short],
     "R10": [r10],
     "R11": [r11],
     "R13": [r13],
@@ -584,6 +608,18 @@ def test_who_dies_while_it_cuts_its_log_has_taken_back_before_what_it_called_dur
     calm.run()
     assert calm.copy(calm.follower).fresh is False
     assert calm.sim.oracle.premises["DURABLE"]
+
+
+def test_a_trial_passes_on_a_sound_disk_and_leaves_it_as_it_is() -> None:
+    calm = Calm()
+    disk = cast(MemoryDisk, calm.follower.disk)
+    disk.append("unflushed/file", bytes(range(256)) * 100)
+    disk.replace("unflushed/other", b"new")
+    before = disk.snapshot().files
+    for _ in range(10):
+        _try_restart(calm)
+    assert calm.sim.oracle.premises["TRIAL"] == 10
+    assert disk.snapshot().files == before
 
 
 def test_a_calm_cluster_breaks_no_promise_and_tests_most() -> None:

@@ -21,9 +21,11 @@ from barnabas.actors.messages.transactions import (
     WriteMarkers,
 )
 from barnabas.actors.transactions import records as stored
+from barnabas.simulation.convergence import Convergence
 from barnabas.simulation.invariants import transaction_coordinators, transactions
 from barnabas.simulation.invariants.groups import GroupsChecker
 from barnabas.simulation.invariants.replica_logs import ReplicaLog
+from barnabas.simulation.lasting_faults import LastingFault
 from barnabas.simulation.log_mirror import LogMirror
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.run import Options, Simulation
@@ -395,6 +397,16 @@ def test_only_damage_to_its_own_partition_excuses_a_read_past_an_open_transactio
         forge.read(HERE)
     forge.run.budget.spoilt("b1", f"{INPUT}-0/0.log")
     forge.read(HERE)
+
+
+def test_the_limit_for_an_open_transaction_rests_while_a_fault_lasts_and_not_longer(monkeypatch) -> None:
+    """A hung leader stays for up to 30 s if its followers were slow before. L11 checks that time."""
+    monkeypatch.setattr(Convergence, "brokers_unfenced", lambda self: True)
+    run = Forge().run
+    LastingFault("b1", hung_disk=True).strike(run.nemesis, run.machines.brokers)
+    assert not run.workloads["transactions"]._healthy()
+    run.nemesis.heal(start_clients=False)
+    assert run.workloads["transactions"]._healthy()
 
 
 def test_a_run_does_not_end_with_a_stuck_producer_an_open_transaction_or_an_input_without_output() -> None:
