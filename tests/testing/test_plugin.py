@@ -1,5 +1,6 @@
 """The pytest plugin, in small projects with a pytest process of their own. None may leave a process or a file."""
 
+import json
 import re
 import signal
 from contextlib import suppress
@@ -232,11 +233,66 @@ def test_the_plugin_can_be_turned_off(tmp_path):
 def test_xdist_workers_can_share_one_cluster(tmp_path):
     tests = """
         from pathlib import Path
-        def test_it(kafka, kafka_topic, worker_id):
+        from barnabas import Producer
+        def test_it(kafka, kafka_topic, kafka_reader, worker_id):
             Path(worker_id).write_text(kafka)
+            with Producer(kafka) as producer:
+                producer.send(kafka_topic, worker_id)
+            assert kafka_reader.wait_for(kafka_topic, value=worker_id) == kafka_reader.records(kafka_topic)
     """
     assert "2 passed" in run(tmp_path, tests, "-n2", "--dist=each", ini="kafka_shared = true\nkafka_brokers = 1")
     assert (tmp_path / "gw0").read_text() == (tmp_path / "gw1").read_text()
+
+
+PATIENTS = """
+    import pytest
+    from confluent_kafka import Consumer, Producer, TopicPartition
+
+    def write(servers, topic, **settings):
+        producer = Producer({"bootstrap.servers": servers, **settings})
+        producer.produce(topic, b"x", partition=0)
+        assert producer.flush(60) == 0
+
+    def test_feeds(kafka, kafka_topic):
+        write(kafka, kafka_topic)
+        consumer = Consumer({"bootstrap.servers": kafka, "group.id": kafka_topic, "fetch.wait.max.ms": 10})
+        consumer.assign([TopicPartition(kafka_topic, 0, 0)])
+        assert consumer.poll(60).value() == b"x"
+        consumer.close()
+
+    def test_writes(kafka, kafka_topic):
+        write(kafka, kafka_topic)
+
+    @pytest.mark.kafka_cluster(brokers=1)
+    def test_own(kafka_cluster, kafka_topic):
+        write(kafka_cluster.kafka, kafka_topic, acks=1)
+
+    def test_asks(kafka, kafka_topic):
+        Producer({"bootstrap.servers": kafka}).list_topics(kafka_topic + "-new", timeout=60)
+"""
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "",
+        pytest.param("-n2", marks=pytest.mark.long),
+        pytest.param("-n2 -o kafka_shared=true", marks=pytest.mark.long),
+    ],
+)
+def test_the_doctor_names_the_tests_of_its_findings_and_fails_the_run(tmp_path, words):
+    ini = "kafka_brokers = 1\nkafka_isolation = thread\nkafka_doctor_skip = auto-created-topic"
+    with home(tmp_path) as place:
+        process = begin(place, PATIENTS, "--kafka-doctor", "--kafka-doctor-json=found.json", *words.split(), ini=ini)
+        output = "".join(process.communicate(timeout=300))
+    assert (process.returncode, "4 passed" in output) == (1, True), output
+    assert "FINDING weak-acks: the client 'rdkafka' (confluent-kafka)" in output
+    found = json.loads((tmp_path / "found.json").read_text())
+    assert sorted((each["certain"], each["rule"], *each["tests"]) for each in found["findings"] + found["hints"]) == [
+        (False, "no-idempotence", "test_it.py::test_feeds"),
+        (True, "no-idempotence", "test_it.py::test_writes"),
+        (True, "weak-acks", "test_it.py::test_own"),
+    ]
 
 
 def test_nothing_is_left_after_kill_9_of_pytest(tmp_path):
