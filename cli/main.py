@@ -96,7 +96,9 @@ def _run(argv: Sequence[str] | None) -> int:
         gc.set_threshold(100_000)  # imports make many objects and no garbage
         atexit.register(gc.freeze)  # nor is there any to look for at the end
     try:
+        given = list(sys.argv[1:] if argv is None else argv)
         arguments = parser(command).parse_args(argv)
+        arguments.given = given  # for a command that prints how to repeat it
         code = cast("Callable[[argparse.Namespace], int]", arguments.run)(arguments)
     except SystemExit as ended:  # argparse has printed help or an error
         return _flushed(ended.code if isinstance(ended.code, int) else 0)

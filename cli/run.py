@@ -4,6 +4,7 @@ import argparse
 import os
 import signal
 import subprocess
+from typing import TYPE_CHECKING
 
 from ..cluster.config.settings import FIRST_USER
 from ..cluster.launch.fork_server import ENDING, default_signals
@@ -14,6 +15,9 @@ from .common.ending_signals import interrupt_on_ending_signals
 from .common.output import say
 from .common.registry_options import REGISTRY
 from .parsers.run import SERVERS
+
+if TYPE_CHECKING:
+    from ..cluster.cluster import Cluster
 
 NOT_EXECUTABLE, NOT_FOUND, SIGNALLED = 126, 127, 128  # the exit codes of shells
 
@@ -26,28 +30,39 @@ def run_command(arguments: argparse.Namespace) -> int:
     from ..cluster.cluster import Cluster
     from ..cluster.config.overrides import in_one_directory, with_request_log
 
-    if arguments.doctor:
-        config = with_request_log(config)
+    shaking = any(value for name, value in vars(arguments).items() if name.startswith("shake"))
+    if shaking:
+        from . import shake
+
+        shake.options_of(arguments)  # refuses wrong ones before the first run
+    config = in_one_directory(with_request_log(config) if arguments.doctor or shaking else config)
     default_signals()
     interrupt_on_ending_signals()
-    with Cluster(config=in_one_directory(config)) as cluster:
-        places = {SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap, DATA_VARIABLE: str(cluster.directory)}
-        places = kafka_ports.variables(cluster.formatted) | places
-        if config.registry is not None:
-            places[REGISTRY] = cluster.registry
-        if config.cluster.secure:
-            from ..cluster.access_files import export_access
-
-            path = cluster.directory / f"{FIRST_USER}.access"
-            export_access(cluster.access, FIRST_USER, path)
-            places[ACCESS] = str(path)
-        inherited = {name: value for name, value in os.environ.items() if name != ACCESS}  # it is of another cluster
-        code = _call(words, inherited | places)
+    with Cluster(config=config) as cluster:
+        code = _call(words, _environment(cluster))
+        clean = shake.clean_run(cluster, code) if shaking else None
         if arguments.doctor:
             from .doctor import after_command
 
-            return after_command(cluster.formatted, arguments, code)
-        return code
+            code = after_command(cluster.formatted, arguments, code)
+    found = clean is not None and shake.shake_command(arguments, words, config, _environment, clean)
+    return code or int(found)
+
+
+def _environment(cluster: "Cluster") -> dict[str, str]:
+    config = cluster.formatted.config
+    places = {SERVERS: cluster.kafka, BOOTSTRAP: cluster.bootstrap, DATA_VARIABLE: str(cluster.directory)}
+    places = kafka_ports.variables(cluster.formatted) | places
+    if config.registry is not None:
+        places[REGISTRY] = cluster.registry
+    if config.cluster.secure:
+        from ..cluster.access_files import export_access
+
+        path = cluster.directory / f"{FIRST_USER}.access"
+        export_access(cluster.access, FIRST_USER, path)
+        places[ACCESS] = str(path)
+    inherited = {name: value for name, value in os.environ.items() if name != ACCESS}  # it is of another cluster
+    return inherited | places
 
 
 def _call(words: list[str], environment: dict[str, str]) -> int:

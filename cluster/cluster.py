@@ -11,7 +11,7 @@ import shutil
 import tempfile
 import time
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from datetime import timedelta
 from os import PathLike
@@ -40,6 +40,7 @@ from .config.overrides import (
     with_listeners,
     with_metrics,
     with_registry,
+    with_request_log,
     with_secure,
     with_topics,
 )
@@ -67,6 +68,9 @@ METADATA_PATIENCE = 1.0  # seconds; a test may have cut a broker off, and must g
 
 _started: "set[Cluster]" = set()
 """A cluster runs until `stop`, also if the program keeps only its address. Its collection would remove its data."""
+
+watchers: list[Callable[[FormattedCluster], None]] = []
+"""Shake hears here of each cluster that this process starts, however a suite does that. They then allow faults."""
 
 
 @checked()
@@ -188,7 +192,8 @@ class Cluster(Reader):
             if self._origin is not None:
                 check_usable(self._origin)
                 copy_identities(self._origin, directory)
-            self._formatted = prepare(self._configured(directory), opening=self._secure is False, held=self._ports)
+            config = with_request_log(self._configured(directory)) if watchers else self._configured(directory)
+            self._formatted = prepare(config, opening=self._secure is False, held=self._ports)
             hosting = ProcessBackend if self._isolation == "process" else ThreadBackend
             self._backend = hosting(self._formatted, temporary=temporary)
             if self._origin is None:
@@ -197,6 +202,8 @@ class Cluster(Reader):
             else:
                 load_into(self._formatted, self._origin)  # meanwhile the launcher imports its modules
                 self._start_copy()
+            for watcher in watchers:
+                watcher(self._formatted)
         except BaseException:
             self._clean_up(temporary, directory)
             raise

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -19,8 +19,11 @@ if TYPE_CHECKING:
     from ..cluster import Cluster
     from ..cluster.reading import Reader
     from .fixtures import Fixtures, Worker
+    from .shake.session import Shaker
 
 _FIXTURES = "barnabas-fixtures"  # its name among the plugins
+_SHAKER, _SHAKEN = "barnabas-shaker", "barnabas-shaken"
+SHAKE_STAGE = "BARNABAS_SHAKE_STAGE"  # a variable for the child processes of shake
 
 
 class _PlainImports:
@@ -94,6 +97,43 @@ def _take_modules(names: set[str]) -> dict[str, ModuleType]:
     return {name: sys.modules.pop(name) for name in list(sys.modules) if name.partition(".")[0] in names}
 
 
+class _ShakeOnDemand:
+    """Imports shake when a flag or a marker asks for it. Under xdist, the main process sees only the reports."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._in_worker = hasattr(config, "workerinput")
+        self._loaded: Shaker | None = None
+        if config.getoption("kafka_shake") or config.getoption("kafka_fault") is not None:
+            self._shaker()
+
+    def _shaker(self) -> Shaker:
+        if self._loaded is None:
+            from .shake.session import Shaker
+
+            self._loaded = Shaker(self._config)
+            self._config.pluginmanager.register(self._loaded, _SHAKER)
+        return self._loaded
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        if self._loaded is not None or item.get_closest_marker("kafka_shake"):
+            self._shaker().set_up(item)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if hasattr(report, "kafka_shake") and not self._in_worker:
+            self._shaker().note(report)
+
+    @pytest.hookimpl(hookwrapper=True, trylast=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, Any, None]:
+        result = yield
+        if self._loaded is not None and result.excinfo is None:
+            try:
+                self._loaded.shake_all(session)
+            except KeyboardInterrupt:  # a wrapper of this kind must not raise
+                session.testsfailed += 1
+
+
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     finder = _PlainImports()
     sys.meta_path.insert(0, finder)
@@ -114,6 +154,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("kafka_doctor_skip", "rules that --kafka-doctor does not apply", type="args")
     parser.addini("kafka_doctor_clients", "patterns for the client ids of the application", type="args")
     option = parser.getgroup("kafka", "Kafka (Barnabas)").addoption
+    option("--kafka-shake", action="store_true", help="run each Kafka test again for each fault that fits it")
+    option("--kafka-fault", metavar="FAULT", help="shake with this fault only, and show the output of a finding")
     option("--kafka-doctor", action="store_true", help="report risky behaviour of Kafka clients")
     option("--kafka-doctor-skip", action="append", default=[], metavar="RULE", help="turn this rule off")
     option("--kafka-doctor-client", action="append", default=[], metavar="PATTERN", help="the application's client ids")
@@ -125,8 +167,16 @@ def pytest_configure(config: pytest.Config) -> None:
         "kafka_cluster(brokers=3, configs=None, isolation='process', registry=False, secure=False, listeners=None): "
         "options of that fixture",
         "kafka_topic(partitions=-1, replication=-1, configs=None): options of the fixture `kafka_topic`",
+        "kafka_shake(when='always', repeats=False, without=(), spare=None, limit=6, patience=10): run this test again "
+        "for each fault that fits it",
     ):
         config.addinivalue_line("markers", marker)
+    if stage := os.environ.pop(SHAKE_STAGE, None):
+        from .shake.session import Shaken
+
+        config.pluginmanager.register(Shaken(stage), _SHAKEN)
+        return
+    config.pluginmanager.register(_ShakeOnDemand(config))
     if config.getoption("kafka_doctor"):
         from .doctor import Doctor
 

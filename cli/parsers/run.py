@@ -2,7 +2,7 @@
 
 import argparse
 
-from ..common.arguments import ACCESS, BOOTSTRAP, DATA_VARIABLE, Commands
+from ..common.arguments import ACCESS, BOOTSTRAP, DATA_VARIABLE, Commands, positive, seconds
 from ..common.cluster_options import add_cluster_options
 from ..common.registry_options import REGISTRY
 from . import on_demand
@@ -18,6 +18,7 @@ def register(commands: Commands) -> None:
         examples="""
             barnabas run -- npm test                                three brokers on free ports
             barnabas run --brokers 1 --kafka 9092 -- go test ./...  one broker at 127.0.0.1:9092
+            barnabas run --shake -- npm test                        again for each fault that fits
         """,
         notes=f"The command finds the cluster in the variable {SERVERS}, and its registry in {REGISTRY}.\n"
         f"`barnabas` commands and the clients of Barnabas find it in {BOOTSTRAP} and {DATA_VARIABLE}.\n"
@@ -28,5 +29,13 @@ def register(commands: Commands) -> None:
     run.add_argument("--config", metavar="CONFIG", help="a cluster file, or the name of one that comes with Barnabas")
     add_cluster_options(run)
     add_doctor_options(run)
+    option = run.add_argument
+    option("--shake", action="store_true", help="run the command again for each fault that fits; a finding gives 1")
+    option("--shake-fault", metavar="FAULT", help="shake with this fault only, and show the output of a finding")
+    option("--shake-without", action="append", metavar="FAULT", help="leave this fault out; may be repeated")
+    option("--shake-repeats", action="store_true", help="the application may handle a record twice")
+    option("--shake-spare", action="append", metavar="PATTERN", help="the client ids of the test (default: a guess)")
+    option("--shake-limit", type=positive, metavar="N", help="the most faults (default: 6)")
+    option("--shake-patience", type=seconds, metavar="SECONDS", help="a stall is this long (default: 10)")
     run.add_argument("words", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="the command and its arguments")
     run.set_defaults(run=on_demand("run", "run_command"))

@@ -83,7 +83,7 @@ class ProtocolFaults:
     """The protocol faults of a cluster on this machine. Raises ClusterRefused if the cluster does not allow faults.
 
     Each fault applies to the next `count` requests that pass its filters, at all brokers together. With `count=None` it
-    applies until it is removed. `when` says how far such a request gets.
+    applies until it is removed. `skip` such requests pass first. `when` says how far such a request gets.
     """
 
     def __init__(self, formatted: FormattedCluster) -> None:
@@ -91,26 +91,40 @@ class ProtocolFaults:
         self._rules = FaultRules(control_directory(formatted) / RULES)
 
     def error(
-        self, api: str, error: str | int, *, count: int | None = 1, when: When = "received", **filters: Unpack[Filters]
+        self,
+        api: str,
+        error: str | int,
+        *,
+        count: int | None = 1,
+        skip: int = 0,
+        when: When = "received",
+        **filters: Unpack[Filters],
     ) -> ProtocolFault:
         """Answer with an error, given by Kafka's name or number. With `when="handled"` the request takes effect."""
         if _api(api).name not in LEVELS and not hasattr(schema_of(_api(api), "Response"), "error_code"):
             raise WrongValue(f"{api} cannot be answered with an injected error: use disconnect or delay")
-        return self._add(FaultRule("error", api, when, error=_error(error), count=count), filters)
+        return self._add(FaultRule("error", api, when, error=_error(error), count=count, skip=skip), filters)
 
     def disconnect(
-        self, api: str, *, count: int | None = 1, when: When = "handled", **filters: Unpack[Filters]
+        self, api: str, *, count: int | None = 1, skip: int = 0, when: When = "handled", **filters: Unpack[Filters]
     ) -> ProtocolFault:
         """Close the client's connection. By default the request takes effect, and its response is lost."""
-        return self._add(FaultRule("disconnect", api, when, count=count), filters)
+        return self._add(FaultRule("disconnect", api, when, count=count, skip=skip), filters)
 
     def delay(
-        self, api: str, seconds: float, *, count: int | None = 1, when: When = "handled", **filters: Unpack[Filters]
+        self,
+        api: str,
+        seconds: float,
+        *,
+        count: int | None = 1,
+        skip: int = 0,
+        when: When = "handled",
+        **filters: Unpack[Filters],
     ) -> ProtocolFault:
         """Hold the response back, or with `when="received"` the request."""
         if not 0 < as_timeout("seconds", seconds) <= MAX_DELAY_S:
             raise WrongValue(f"seconds is {seconds!r}, expected more than 0 and at most {MAX_DELAY_S}")
-        return self._add(FaultRule("delay", api, when, delay_ms=ceil(seconds * 1000), count=count), filters)
+        return self._add(FaultRule("delay", api, when, delay_ms=ceil(seconds * 1000), count=count, skip=skip), filters)
 
     def clear(self) -> int:
         """Remove all protocol faults, also those of other programs. Return their number."""
@@ -123,7 +137,8 @@ class ProtocolFaults:
         filters = _checked(self._formatted, _api(rule.api), filters)
         _choice("when", rule.when, get_args(When) if rule.action == "disconnect" else ("received", "handled"))
         count = None if rule.count is None else as_whole("count", rule.count, 1, MAX_INT32)
-        return ProtocolFault(self._rules, replace(rule, api=_api(rule.api).name, count=count, **filters))
+        skip = as_whole("skip", rule.skip, 0, MAX_INT32)
+        return ProtocolFault(self._rules, replace(rule, api=_api(rule.api).name, count=count, skip=skip, **filters))
 
 
 class Requests:

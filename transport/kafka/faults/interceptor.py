@@ -104,9 +104,10 @@ class Interceptor:
         self, request: Schema, context: RequestContext, named: list[Subject]
     ) -> tuple[str, FaultRule | None]:
         """Return the fault for this request with its name, and count it. None: there is no fault."""
-        for name, rule in self._rules.read().items():
+        for name, written in self._rules.read().items():
             if (
-                rule.api == context.header.api.name
+                written.api == context.header.api.name
+                and (rule := self._aimed(name, written, context.client, named)) is not None
                 and rule.node in (None, self._node)
                 and rule.client_id in (None, context.client)
                 and any(_chooses(rule, subject) for subject in named)
@@ -115,6 +116,16 @@ class Interceptor:
             ):
                 return name, rule
         return "", None
+
+    def _aimed(self, name: str, rule: FaultRule, client_id: str, named: list[Subject]) -> FaultRule | None:
+        """Return the rule with the name of its stream as a filter, or None if the request is not of that stream."""
+        if rule.stream is None:
+            return rule
+        aimed = None
+        for group, topic in dict.fromkeys((subject.group, subject.topic) for subject in named):
+            if topic and self._rules.position(name, client_id, group or topic) == rule.stream:
+                aimed = replace(rule, group=group) if group else replace(rule, topic=topic)
+        return aimed
 
     async def _hold(self, name: str, delay_ms: int, context: RequestContext, connection: Connection) -> None:
         """Wait for the delay, and for delayed requests before this one: produce requests must keep their order."""

@@ -37,6 +37,8 @@ class FaultRule(msgspec.Struct, frozen=True, omit_defaults=True):
     partition: int | None = None
     group: str | None = None
     node: int | None = None
+    skip: int = 0  # this many matching requests pass first
+    stream: int | None = None  # chooses a client id with its group or topic by order of appearance, from 0
 
     @property
     def effect(self) -> str:
@@ -55,7 +57,8 @@ class FaultRule(msgspec.Struct, frozen=True, omit_defaults=True):
             "disconnect": "close the connection",
             "delay": f"wait {self.delay_ms} ms",
         }[self.action]
-        return f"{which} {self.api} request{'s' * several}{chosen} will {effect} when {self.when}"
+        later = f"after {self.skip} that pass, " if self.skip else ""
+        return f"{later}{which} {self.api} request{'s' * several}{chosen} will {effect} when {self.when}"
 
 
 class FaultRules:
@@ -78,6 +81,7 @@ class FaultRules:
     def remove(self, name: str) -> None:
         self._path(name, "json").unlink(missing_ok=True)
         self._path(name, "hits").unlink(missing_ok=True)
+        self._path(name, "streams").unlink(missing_ok=True)
 
     def has(self, name: str) -> bool:
         return self._path(name, "json").exists()
@@ -97,8 +101,19 @@ class FaultRules:
         self._spent.intersection_update(found)
         return found
 
+    def position(self, name: str, client_id: str, subject: str) -> int:
+        """Return the number of other streams that the brokers have seen for this fault before this one."""
+        line = msgspec.json.encode((client_id, subject)) + b"\n"
+        with self._path(name, "streams").open("a+b", buffering=0) as file:
+            while True:
+                file.seek(0)
+                seen = list(dict.fromkeys(file.read().splitlines(keepends=True)))
+                if line in seen:
+                    return seen.index(line)
+                file.write(line)
+
     def claim(self, name: str, rule: FaultRule) -> bool:
-        """Count a request that matches. Return False if the fault has reached its count before, or was removed."""
+        """Count a request that matches. Return False if the fault skips it, has reached its count, or was removed."""
         if name in self._spent:
             return False
         try:
@@ -107,17 +122,17 @@ class FaultRules:
             return False
         try:
             os.write(descriptor, b".")
-            number = os.lseek(descriptor, 0, os.SEEK_CUR)
+            number = os.lseek(descriptor, 0, os.SEEK_CUR) - rule.skip
         finally:
             os.close(descriptor)
         if rule.count is not None and number >= rule.count:
             self._spent.add(name)
-        return rule.count is None or number <= rule.count
+        return number > 0 and (rule.count is None or number <= rule.count)
 
     def hits(self, name: str, rule: FaultRule) -> int:
         """Return the number of requests that got this fault; 0 if it was removed."""
         try:
-            claims = self._path(name, "hits").stat().st_size
+            claims = max(0, self._path(name, "hits").stat().st_size - rule.skip)
         except FileNotFoundError:
             return 0
         return claims if rule.count is None else min(claims, rule.count)
