@@ -1,6 +1,6 @@
 """The rules of the doctor. Each is a pure function that yields the symptoms in a history, in a few passes over it.
 
-The beginning of a history may be gone. So no rule concludes anything from the absence of an earlier request.
+The beginning of a history may be gone. So a rule takes a connection for new only if it sees its first request.
 """
 
 from collections import defaultdict
