@@ -10,7 +10,6 @@ import shlex
 import signal
 import sys
 import threading
-import time
 from collections.abc import Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -193,5 +192,5 @@ class Shaken:
 def _end_with(parent: int) -> None:
     """A run has its own process group. So it must notice by itself if the session is killed."""
     while os.getppid() == parent:
-        time.sleep(0.5)
-    os.killpg(0, signal.SIGKILL)
+        threading.Event().wait(0.5)  # tests replace time.sleep
+    os.killpg(os.getpid(), signal.SIGKILL)

@@ -11,6 +11,7 @@ from fnmatch import fnmatchcase
 from math import inf
 from typing import Any, NamedTuple
 
+from ...cluster.doctor.history import calls_itself_test
 from ...transport.kafka.faults.request_log import Request
 
 COMMITS = ("OffsetCommit", "TxnOffsetCommit")
@@ -75,6 +76,8 @@ def of_application(requests: Sequence[Request], spare: Sequence[str] | None) -> 
     sources, made = {source for source, _ in flows}, {target for _, target in flows}
 
     def serves_the_test(stream: Stream) -> bool:
+        if calls_itself_test(stream.requests[0]):
+            return True
         if stream.api == "Produce":
             return stream.name not in made and (stream.name in sources or bool(groups[stream.name]))
         return {topic for request in stream.requests for topic in request.topics} <= made - sources

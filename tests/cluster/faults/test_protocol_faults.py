@@ -56,6 +56,12 @@ def stored(cluster, topic, index=0):
         return values(reader.fetch(reader.metadata(topic), index=index).records)
 
 
+def test_a_fault_lets_the_skipped_requests_pass(cluster, client, topic):
+    fault = cluster.faults.error("Produce", "NOT_ENOUGH_REPLICAS", topic=topic, skip=2)
+    seen = [(client.produce(topic, batch(b"a")).error_code, fault.hits) for _ in range(4)]
+    assert seen == [(0, 0), (0, 0), (19, 1), (0, 1)]
+
+
 @pytest.mark.parametrize(("when", "kept"), [("received", [b"c"]), ("handled", [b"a", b"b", b"c"])])
 def test_an_error_hits_only_its_partition_and_only_so_often(cluster, client, topic, when, kept):
     fault = cluster.faults.error("Produce", "NOT_ENOUGH_REPLICAS", topic=topic, partition=0, count=2, when=when)
