@@ -67,7 +67,7 @@ def families(run: RunView) -> list[Checker]:
         LogContentsChecker(run),
         *[LevelsChecker(run)] * ("levels" in run.swarm.workloads),
         KafkaConnectionsChecker(),
-        *[TrialRestartsChecker()] * bool(run.swarm.profile),
+        *[TrialRestartsChecker(run.world.random("trials"))] * bool(run.swarm.profile),
         *(_of_transactions(run, groups) if "transactions" in run.swarm.workloads else ()),
     ]
 

@@ -8,6 +8,7 @@ checkpointed recovery point. Like the aimed faults, the nth change of a kind get
 from __future__ import annotations
 
 from collections import Counter
+from random import Random
 from typing import NamedTuple, cast
 
 from ...storage.checkpoint import RECOVERY_POINTS
@@ -46,7 +47,8 @@ class _Watched:
 class TrialRestartsChecker(Checker):
     """Recovers logs from a copy of the disk that has lost power."""
 
-    def __init__(self) -> None:
+    def __init__(self, random: Random) -> None:
+        self._random = random
         self._watched: dict[tuple[str, str], _Watched] = {}  # by host and directory
         self._generations: dict[str, tuple[int, int]] = {}  # by host
         self._changes = Counter[str]()
@@ -58,11 +60,11 @@ class TrialRestartsChecker(Checker):
         self._generations[host.name] = disk.written, disk.synced
         checkpoint = disk.peek(RECOVERY_POINTS)
         logs = (cast("Log", replica.log) for replica in replicas_of(host).values())
-        due = [log for log in logs if self._is_due(world, host, log, checkpoint)]
+        due = [log for log in logs if self._is_due(host, log, checkpoint)]
         if due:
-            self.restart(world, host, due)
+            self.restart(host, due)
 
-    def _is_due(self, world: World, host: Host, log: Log, checkpoint: bytes) -> bool:
+    def _is_due(self, host: Host, log: Log, checkpoint: bytes) -> bool:
         watched = self._watched.get((host.name, log.directory))
         if watched is None or watched.log is not log:
             watched = self._watched[host.name, log.directory] = _Watched(log)
@@ -70,14 +72,14 @@ class TrialRestartsChecker(Checker):
         if layout != watched.layout or log.end < watched.end:
             kind = _kind_of_change(watched, layout)
             self._changes[kind] += 1
-            if world.random("trials").random() * self._changes[kind] < SURE:
+            if self._random.random() * self._changes[kind] < SURE:
                 watched.trials = FOLLOWED
         watched.layout, watched.end, watched.trials = layout, log.end, watched.trials - 1
         return watched.trials >= 0
 
-    def restart(self, world: World, host: Host, logs: list[Log]) -> None:
+    def restart(self, host: Host, logs: list[Log]) -> None:
         """Make one trial with these logs of the host."""
-        disk = cast("MemoryDisk", host.disk).copy(world.random("trials"))
+        disk = cast("MemoryDisk", host.disk).copy(self._random)
         disk.power_loss()
         for log in logs:
             if self.oracle.lossy.covers(host.name, log.directory):

@@ -172,10 +172,11 @@ def reopened(calm: Calm) -> None:
     calm.sim.oracle.at_rest(calm.world)
 
 
-def _try_restart(calm: Calm) -> None:
-    checker = TrialRestartsChecker()
+def _try_restart(calm: Calm) -> TrialRestartsChecker:
+    checker = TrialRestartsChecker(calm.world.random("trials"))
     checker.oracle = calm.sim.oracle
     checker.handled(calm.world, calm.follower)
+    return checker
 
 
 def trial_damaged(calm: Calm) -> None:
@@ -610,16 +611,19 @@ def test_who_dies_while_it_cuts_its_log_has_taken_back_before_what_it_called_dur
     assert calm.sim.oracle.premises["DURABLE"]
 
 
-def test_a_trial_passes_on_a_sound_disk_and_leaves_it_as_it_is() -> None:
+def test_trials_pass_on_a_sound_disk_and_leave_it_as_it_is_and_each_loses_other_writes(monkeypatch) -> None:
     calm = Calm()
     disk = cast(MemoryDisk, calm.follower.disk)
     disk.append("unflushed/file", bytes(range(256)) * 100)
     disk.replace("unflushed/other", b"new")
     before = disk.snapshot().files
-    for _ in range(10):
-        _try_restart(calm)
+    checker, copies, copy = _try_restart(calm), [], disk.copy
+    monkeypatch.setattr(disk, "copy", lambda random: copies.append(copy(random)) or copies[-1])
+    for _ in range(9):
+        checker.restart(calm.follower, [calm.replica(calm.follower).log])
     assert calm.sim.oracle.premises["TRIAL"] == 10
     assert disk.snapshot().files == before
+    assert len({each.size("unflushed/file") for each in copies}) > 1
 
 
 def test_a_calm_cluster_breaks_no_promise_and_tests_most() -> None:
