@@ -14,7 +14,7 @@ from typing import NamedTuple, cast
 from ...storage.checkpoint import RECOVERY_POINTS
 from ...storage.disk.memory import MemoryDisk
 from ...storage.log.log import Log
-from ...storage.log.recovery import Recovered
+from ...storage.log.recovery import Recovered, read_start
 from ...storage.uuids import format_uuid
 from ..oracle import Checker
 from ..state_views import replicas_of
@@ -89,12 +89,15 @@ class TrialRestartsChecker(Checker):
             where = f"after a power failure, {log.directory} of {host.name}"
             if found.corrupt is not None:
                 self.violated("TRIAL", f"{where} would look damaged: {found.corrupt}")
-            if durable > log.start and not _reaches(found, log, durable):
-                self.violated("TRIAL", f"{where} would lack records below {durable}: it would end at {found.end}")
+            # A full disk may interrupt a deletion after it has written the new start. A restart then completes it.
+            start = max(log.start, read_start(host.disk, log.directory) or 0)
+            if durable > start and not _holds(found, log, start, durable):
+                has = f"{found.start} to {found.end} of the topic {found.topic_id}"
+                self.violated("TRIAL", f"{where} would lack records from {start} to {durable}: it would have {has}")
 
 
-def _reaches(found: Recovered, log: Log, offset: int) -> bool:
-    return found.topic_id == format_uuid(log.topic_id) and found.start <= log.start and found.end >= offset
+def _holds(found: Recovered, log: Log, start: int, end: int) -> bool:
+    return found.topic_id == format_uuid(log.topic_id) and found.start <= start and found.end >= end
 
 
 def _kind_of_change(watched: _Watched, layout: _Layout) -> str:

@@ -33,8 +33,10 @@ from barnabas.simulation.log_mirror import Line
 from barnabas.simulation.oracle import Violation
 from barnabas.simulation.state_views import raft_of
 from barnabas.storage.checkpoint import RECOVERY_POINTS, write_offsets
+from barnabas.storage.disk.interface import DiskFull
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log
+from barnabas.storage.log.recovery import LOG_START, encode_start
 from barnabas.storage.log.settings import LogSettings
 from support.calm_cluster import SHAPE, Calm
 from support.forgeries import assert_found
@@ -191,6 +193,18 @@ def trial_short(calm: Calm) -> None:
     log = calm.replica(calm.follower).log
     log.end = log._safe_end = log.end + 1
     _try_restart(calm)
+
+
+def trial_start(calm: Calm) -> None:
+    """A deletion is durable, and the lower start after it is not."""
+    disk, log = cast(MemoryDisk, calm.follower.disk), calm.replica(calm.follower).log
+    path = f"{log.directory}/{LOG_START}"
+    disk.replace(path, encode_start(2))
+    disk.restore(disk.snapshot())
+    disk.replace(path, encode_start(0))
+    checker = _try_restart(calm)
+    for _ in range(20):
+        checker.restart(calm.follower, [log])
 
 
 def r10(calm: Calm) -> None:
@@ -488,7 +502,7 @@ FORGERIES: dict[str, list[Callable[[Calm], None]]] = {
     "Q3": [q3],
     "Q4": [q4],
     "REOPENED": [reopened],
-    "TRIAL": [trial_damaged, trial_short],
+    "TRIAL": [trial_damaged, trial_short, trial_start],
     "R10": [r10],
     "R11": [r11],
     "R13": [r13],
@@ -624,6 +638,17 @@ def test_trials_pass_on_a_sound_disk_and_leave_it_as_it_is_and_each_loses_other_
     assert calm.sim.oracle.premises["TRIAL"] == 10
     assert disk.snapshot().files == before
     assert len({each.size("unflushed/file") for each in copies}) > 1
+
+
+def test_a_trial_may_complete_a_deletion_that_a_full_disk_has_interrupted() -> None:
+    calm = Calm()
+    disk, log = cast(MemoryDisk, calm.follower.disk), calm.replica(calm.follower).log
+    disk.full = disk.usage() + len(encode_start(2))
+    with pytest.raises(DiskFull, match="epoch"):
+        log.advance_start(2)
+    disk.restore(disk.snapshot())
+    _try_restart(calm)
+    assert calm.sim.oracle.premises["TRIAL"] == 1
 
 
 def test_a_calm_cluster_breaks_no_promise_and_tests_most() -> None:
