@@ -222,6 +222,8 @@ class ReplicaLogsChecker(Checker):
         if copy.fresh and copy.log is not None and copy.log.recovery_point < copy.claimed:
             # The process died while it truncated its log. It had already lowered the offset that it reports as flushed.
             copy.durable = min(copy.durable, copy.log.recovery_point)
+        if copy.fresh and log.resetting and log.purged > copy.durable:
+            copy.durable = 0  # in one input, the broker has opened an unfinished copy and begun it again (`tombstones`)
         if copy.fresh and copy.durable and not self.lossy(copy):
             self.premise("DURABLE")
         if copy.blind and log.start > copy.mirror.end:

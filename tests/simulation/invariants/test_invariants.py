@@ -7,6 +7,7 @@ it, and the checker runs again.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from random import Random
 from typing import Any, cast
 
@@ -623,6 +624,18 @@ def test_who_dies_while_it_cuts_its_log_has_taken_back_before_what_it_called_dur
     calm.run()
     assert calm.copy(calm.follower).fresh is False
     assert calm.sim.oracle.premises["DURABLE"]
+
+
+@pytest.mark.parametrize("unfinished", [True, False])
+def test_only_an_unfinished_copy_of_a_compacted_log_may_begin_again_when_it_is_opened(unfinished: bool) -> None:
+    """Found by seed 1088: the copy had an open transaction, whose marker the leader might have removed."""
+    calm = Calm()
+    replica, copy = calm.replica(calm.follower), calm.copy(calm.follower)
+    replica.log.compact(copy.durable + unfinished)
+    replica.log.reset_to(0)
+    replica.following.hw, copy.log = 0, None
+    with nullcontext() if unfinished else pytest.raises(Violation, match="DURABLE"):
+        calm.sim.copies.handled(calm.world, calm.follower)
 
 
 def test_trials_pass_on_a_sound_disk_and_leave_it_as_it_is_and_each_loses_other_writes(monkeypatch) -> None:
