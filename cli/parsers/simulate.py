@@ -39,12 +39,12 @@ def register(commands: Commands) -> None:
         help="the cluster: brokers and controllers drawn by the seed, or three nodes that are both (default: drawn)",
     )
     simulate.add_argument(
-        "--transactions", action="store_true", help="give every seed transactions (default: about a third of them)"
+        "--transactions", action="store_true", help="give every seed transactions (default: about a quarter of them)"
     )
     simulate.add_argument(
         "--voters",
         action="store_true",
-        help="let voters join, leave and lose disks in every seed, under a light load (default: in a tenth of them)",
+        help="let voters join, leave and lose disks in every seed, under a light load (default: a tenth of full runs)",
     )
     simulate.add_argument(
         "--profile",
