@@ -31,7 +31,7 @@ PROFILES = {
         (("table",), ("table",), ("table", "changes")),
         figures={"table": {"producers": 1, "every_ms": 100, "segment_bytes": 500}},
     ),
-    "groups": Profile("group|offsets|coordinator", (("groups",), ("groups", "kafka"))),
+    "groups": Profile("group|offsets|coordinator", (("groups",), ("groups", "kafka"), ("groups", "tools"))),
     "transactions": Profile("transaction|Producer|coordinator|aborts", (("transactions",),)),
 }
 

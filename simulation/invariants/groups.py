@@ -459,9 +459,9 @@ class GroupsChecker(Checker):
 
     def _may_read(self, shard: GroupCoordinatorShard, name: str, partitions: list[Partition]) -> bool:
         """Whether a member is subscribed to one of these partitions. Classic members say that in bytes of their own."""
-        group, topics = shard.groups[name].consumer, {shard.topics.name(each.topic) for each in partitions}
-        if group is not None:
-            return any(self._wants(member, topic) for member in group.members.values() for topic in topics)
+        group, topics = shard.groups.get(name), {shard.topics.name(each.topic) for each in partitions}
+        if group is not None and group.consumer is not None:  # a first round of classic members is not stored yet
+            return any(self._wants(member, topic) for member in group.consumer.members.values() for topic in topics)
         return name != "g"  # only its members change their subscriptions
 
     def _delivered(self, shard: GroupCoordinatorShard, name: str, partition: Partition, value: OffsetValue) -> None:

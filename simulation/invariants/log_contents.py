@@ -33,6 +33,7 @@ from ...actors.kernel import Address, Event
 from ...actors.messages.consume import Consume, Consumed, FindOffsets, OffsetsFound
 from ...actors.messages.delete_records import DeleteRecords, RecordsDeleted
 from ...actors.messages.envelope import Envelope, Partition
+from ...actors.messages.partial_reads import ConsumePartly
 from ...actors.metadata.image import MetadataImage
 from ...storage.compaction.compaction import LogCompaction
 from ...storage.disk.interface import StorageError
@@ -146,7 +147,7 @@ class LogContentsChecker(Checker):
 
     looks_at = frozenset(("broker",))
     says = (Consumed, RecordsDeleted, OffsetsFound)
-    hears = (DeleteRecords, FindOffsets, Consume)
+    hears = (DeleteRecords, FindOffsets, Consume, ConsumePartly)
 
     def __init__(self, run: RunView) -> None:
         self.run = run
@@ -328,7 +329,7 @@ class LogContentsChecker(Checker):
             for wanted in body.partitions:
                 self._requests[f"{envelope.incarnation}", body.id, wanted.partition] = wanted.offset
                 self.asked[wanted.partition] = max(self.asked.get(wanted.partition, 0), wanted.offset)
-        elif type(body) is Consume:
+        elif isinstance(body, Consume):
             for read in body.partitions:
                 if read.partition in self.contents:
                     self._requests[f"{envelope.incarnation}", body.id, read.partition] = read.offset

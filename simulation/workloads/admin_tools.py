@@ -28,10 +28,12 @@ from ...actors.kernel import Incarnation, Message
 from ...actors.messages import admin, security
 from ...actors.messages.acls import Acl, AclFilter, Operation, Pattern, Permission, ResourceType
 from ...actors.messages.admin import AdminQuery, AdminRequest, ConfigChange, ConfigResource, PartitionTarget
+from ...actors.messages.classic_groups import JoinGroup, JoinProtocol, SyncGroup
 from ...actors.messages.envelope import TopicId
 from ...actors.messages.group_admin import DescribeGroup
-from ...actors.messages.groups import GroupRequest
+from ...actors.messages.groups import JOINING, LEAVING_FOR_A_WHILE, GroupHeartbeat, GroupRequest
 from ...actors.messages.leadership import TOPIC_LEADERSHIP
+from ...actors.messages.offsets import CommitOffsets
 from ...actors.messages.transactions import AbortTransaction, DescribeTransaction, InitTransactions, TransactionRequest
 from ...actors.messages.voters import DescribeQuorum
 from ...actors.metadata.internal_topics import GROUP_OFFSETS
@@ -110,6 +112,18 @@ def _mistakes() -> Iterator[Message]:
     yield from (security.AlterQuota(*_ID, _ANN, {name: -1.0}) for name in ("no", security.PRODUCER_BYTE_RATE))
     yield from (security.CreateAcls(*_ID, [replace(_ACL, **wrong)]) for wrong in ({"host": "?"}, {"principal": "ann"}))
     yield from (InitTransactions(0, "wrong", 0), InitTransactions(0, "wrong", 1000, 5), AbortTransaction(0, "none"))
+    yield from _mistakes_of_members()
+
+
+def _mistakes_of_members() -> Iterator[Message]:
+    beat = GroupHeartbeat(0, "wrong", -1, "m", JOINING, topics=["t0"], owned=[], rebalance_timeout_ms=1_000)
+    for pattern in ("(t", "t)", "*", "[z-a]", "[[:no:]]", "t{2,1}", "(?x)t", r"\1", "t" * 10_000):
+        yield replace(beat, pattern=pattern)
+    yield from (replace(beat, member_epoch=epoch) for epoch in (-3, LEAVING_FOR_A_WHILE, 7))
+    yield from (replace(beat, group=""), replace(beat, topics=None), replace(beat, assignor="no"))
+    join = JoinGroup(0, "wrong", -1, "", 10_000, 1_000, "consumer", [JoinProtocol("range", b"")])
+    yield from (replace(join, session_timeout_ms=1), replace(join, protocols=[]), replace(join, member="none"))
+    yield from (SyncGroup(0, "wrong", -1, "none", 1), CommitOffsets(0, "wrong", -1, "none", 1, []))
 
 
 REQUESTS = {"question": [*_questions()], "change": [*_changes()], "mistake": [*_mistakes()]}

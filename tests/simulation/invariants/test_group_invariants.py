@@ -284,3 +284,10 @@ def test_a_commit_that_a_coordinator_writes_whose_term_is_over_takes_no_group_ba
     calm.offsets[calm.partition()] = replace(noted, stamp=1)
     calm.look()
     assert len(calm.stage.checker._commits[GROUP, calm.partition()]) == known
+
+
+def test_a_group_may_have_members_and_no_record() -> None:
+    """Found by seed 854428741531866: a coordinator stores classic members only after their first round."""
+    calm = Calm()
+    del calm.shard.groups[GROUP]
+    assert not calm.stage.checker._may_read(calm.shard, GROUP, [calm.partition()])

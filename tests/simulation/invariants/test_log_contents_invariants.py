@@ -13,8 +13,9 @@ import pytest
 from barnabas.actors.errors import ErrorCode
 from barnabas.actors.events.broker import LogStartMoved
 from barnabas.actors.kernel import Event, Payload
-from barnabas.actors.messages.consume import Consumed, ConsumedPartition, FoundOffset, OffsetsFound
+from barnabas.actors.messages.consume import Consumed, ConsumedPartition, ConsumePartition, FoundOffset, OffsetsFound
 from barnabas.actors.messages.delete_records import DeletedPartition, RecordsDeleted
+from barnabas.actors.messages.partial_reads import ConsumePartly
 from barnabas.simulation.historic_bugs.bugs import FIGURES
 from barnabas.simulation.invariants.log_contents import LogContentsChecker
 from barnabas.simulation.state_views import replicas_of
@@ -177,7 +178,8 @@ def p21_skipped(living: Living) -> None:
     last = [header for header in log.batches_from(log.start) if header.next_offset <= replicas_of(host)[partition].hw][
         -1
     ]
-    living.lives._requests["1", 7, partition] = log.start
+    request = ConsumePartly(7, 0, 1, 1000, [ConsumePartition(partition, -1, log.start, 1000)])  # of a Kafka client
+    living.sim.oracle.delivered(living.world, host.name, living.envelope(host, request))
     part = ConsumedPartition(
         partition, ErrorCode.NONE, records=Payload(bytes(log.read(last.base_offset, 1, limit=last.next_offset)))
     )
