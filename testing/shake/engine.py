@@ -8,7 +8,7 @@ from typing import NamedTuple
 from .plan import REFUSED_RECORD, Options, Shot, plan
 from .remedies import remedy
 from .runs import Launch, run_once
-from .traffic import streams
+from .traffic import of_application, streams
 from .verdict import FINDINGS, Run, Verdict, judge
 
 START_S = 60.0  # for the start of a command and its cluster
@@ -53,13 +53,15 @@ class Outcome:
     passed: list[str] = field(default_factory=list)  # names of shots
     findings: list[Finding] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)  # what was not tried, or gave no verdict
+    spared: list[str] = field(default_factory=list)  # topics and groups of the test's own clients
 
     @property
     def shaken(self) -> bool:
         return bool(self.passed or self.findings)
 
     def lines(self) -> list[str]:
-        parts = {"FOUND with": [each.shot.name for each in self.findings], "withstood": self.passed}
+        found = [each.shot.name for each in self.findings]
+        parts = {"FOUND with": found, "withstood": self.passed, "spared": self.spared * self.shaken}
         head = "; ".join(f"{label} {', '.join(names)}" for label, names in parts.items() if names)
         if not self.shaken and len(self.remarks) == 1:
             return [f"NOT SHAKEN: {self.remarks[0]}"]
@@ -83,7 +85,11 @@ def shake_with(attempt: Callable[[Shot | None], Run], clean: Run, options: Optio
     shots = plan(clean.requests, clean.brokers, options)
     if obstacle := _obstacle(clean, shots, options):
         return Outcome(remarks=[obstacle])
-    outcome = Outcome()
+    own = {(each.api, each.position) for each in of_application(clean.requests, options.spare)}
+    others = [each for each in streams(clean.requests) if (each.api, each.position) not in own]
+    outcome = Outcome(
+        spared=[f"{'writes to' if each.api == 'Produce' else 'the group'} {each.name}" for each in others]
+    )
     for shot in shots[: options.limit]:
         if any(shot[:3] == each.shot[:3] for each in outcome.findings):
             continue  # the same fault at another request of the stream

@@ -31,7 +31,7 @@ from ...cluster.launch.readiness import await_metadata, wait_until
 from ...transport.clock import monotonic, wall_ns
 from ...transport.kafka.faults.request_log import Answer, Request, RequestTail, with_answers
 from ...transport.kafka.faults.rules import FaultRules
-from .plan import MOVED_LEADER, REMOVED_MEMBER, Shot
+from .plan import MOVED_LEADER, REFUSED_RECORD, REMOVED_MEMBER, Shot
 from .traffic import streams, work_of
 from .verdict import Run
 
@@ -39,6 +39,7 @@ STEP_S = 0.02  # between two looks at the request log, which is a file
 LOOK_S = 0.5  # between two looks at the progress and the child processes
 STRIKE_S = 5.0  # for each step of a change in the cluster
 GRACE_S = 2.0  # between SIGINT and SIGKILL
+LEFT_S = 1.0  # for a test whose consumer has left after a refusal: it can only wait in vain
 STALLS = 4  # a run that makes progress is ended after this many times its patience
 
 
@@ -114,6 +115,8 @@ def run_once(launch: Launch, shot: Shot | None, limit_s: float, patience_s: floa
                         _strike(shot, with_answers(lines), stage)
                         rules.remove(armed)
                     last_deadline, look = monotonic() + STALLS * patience_s, 0.0
+                if shot and shot.fault is REFUSED_RECORD and last_deadline < inf and any(map(_leaves, new)):
+                    deadline = last_deadline = min(last_deadline, monotonic() + LEFT_S)
                 if monotonic() > look:
                     look = monotonic() + LOOK_S
                     family.look()
@@ -121,7 +124,7 @@ def run_once(launch: Launch, shot: Shot | None, limit_s: float, patience_s: floa
                         deadline = min(last_deadline, monotonic() + patience_s)
             now, result, requests = wall_ns() / 1e9, stage.result(), with_answers(lines + tail.poll())
         output = (stage.directory / "output").read_text("utf-8", "replace")
-        ending = "it made no progress, and was ended" if code is None else failure_of(code, output)
+        ending = "it made no progress, and was ended" if code is None else _failure_of(code, output)
         finished, complaint = result or (now, ending)
         brokers = max((count for _, count in stage.clusters()), default=0)
         return Run(requests, complaint is None, finished, code is None and not result, complaint or "", output, brokers)
@@ -129,10 +132,14 @@ def run_once(launch: Launch, shot: Shot | None, limit_s: float, patience_s: floa
         remover.remove()
 
 
-def failure_of(code: int, output: str) -> str | None:
+def _failure_of(code: int, output: str) -> str | None:
     """Return the exit code with the last line of the output, or None after a success."""
     last = output.strip().rpartition("\n")[2].strip()
     return f"exit code {code}" + (last and f": {last[:300]}") if code else None
+
+
+def _leaves(line: Request | Answer) -> bool:
+    return isinstance(line, Request) and (line.api == "LeaveGroup" or line.body.get("member_epoch") == -1)
 
 
 def _strike(shot: Shot, requests: Sequence[Request], stage: Stage) -> None:

@@ -5,6 +5,7 @@ The ordinary session shows which tests pass. After it, when its fixtures are gon
 because a test makes other requests alone than after other tests.
 """
 
+import gc
 import os
 import shlex
 import signal
@@ -175,6 +176,13 @@ class Shaken:
         self._stage = Stage(Path(directory))
         watchers.append(self._stage.attach)
         threading.Thread(target=_end_with, args=(os.getppid(),), daemon=True).start()
+        gc.freeze()  # collections of the modules' objects take a third of a short run
+
+    def pytest_collection_finish(self) -> None:
+        gc.freeze()
+
+    def pytest_sessionfinish(self) -> None:
+        gc.freeze()
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
