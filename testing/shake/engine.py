@@ -2,12 +2,13 @@
 
 import threading
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .plan import REFUSED_RECORD, Options, Shot, plan
 from .remedies import remedy
-from .runs import Launch, run_once
+from .runs import Launch, Runner
 from .traffic import of_application, streams
 from .verdict import FINDINGS, Run, Verdict, judge
 
@@ -71,14 +72,15 @@ class Outcome:
 def shake(launch: Launch, options: Options, first: Run | float, stop: threading.Event) -> Outcome:
     """`first` is the clean run, or only its seconds if its requests are unknown."""
     limit_s = START_S + SLOWER * (first.seconds if isinstance(first, Run) else first)
-    clean = first if isinstance(first, Run) else run_once(launch, None, limit_s, 0, stop)
+    with closing(Runner(launch, limit_s, stop)) as runner:
+        clean = first if isinstance(first, Run) else runner.run(None)
 
-    def attempt(shot: Shot | None) -> Run:
-        refusal = shot is not None and shot.fault is REFUSED_RECORD
-        patience_s = min(options.patience, REFUSAL_S) if refusal else options.patience + clean.seconds
-        return run_once(launch, shot, limit_s, patience_s + clean.seconds, stop)
+        def attempt(shot: Shot | None) -> Run:
+            refusal = shot is not None and shot.fault is REFUSED_RECORD
+            patience_s = min(options.patience, REFUSAL_S) if refusal else options.patience + clean.seconds
+            return runner.run(shot, patience_s + clean.seconds)
 
-    return shake_with(attempt, clean, options)
+        return shake_with(attempt, clean, options)
 
 
 def shake_with(attempt: Callable[[Shot | None], Run], clean: Run, options: Options) -> Outcome:

@@ -11,7 +11,9 @@ import subprocess
 import tempfile
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, closing, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack, closing, suppress
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import NamedTuple
@@ -38,6 +40,7 @@ from .verdict import Run
 STEP_S = 0.02  # between two looks at the request log, which is a file
 LOOK_S = 0.5  # between two looks at the progress and the child processes
 STRIKE_S = 5.0  # for each step of a change in the cluster
+EXIT_S = 10.0  # for the exit of a process whose test has passed
 GRACE_S = 2.0  # between SIGINT and SIGKILL
 LEFT_S = 1.0  # for a test whose consumer has left after a refusal: it can only wait in vain
 STALLS = 4  # a run that makes progress is ended after this many times its patience
@@ -91,29 +94,57 @@ Launch = Callable[[Stage], AbstractContextManager[Command]]
 """Prepares a run. Either it attaches a new cluster to the stage, or its command does."""
 
 
-def run_once(launch: Launch, shot: Shot | None, limit_s: float, patience_s: float, stop: threading.Event) -> Run:
-    """Run the command. It has `limit_s` to reach the fault, and from then on `patience_s` for each progress. Raises
-    InterruptedError when `stop` is set.
-    """
-    stage = Stage(Path(tempfile.mkdtemp(prefix="shake-")))
-    remover, rules = DirectoryRemover(stage.directory, written_by_threads=False), FaultRules(stage.directory / RULES)
-    lines: list[Request | Answer] = []
-    try:
-        armed = "" if shot is None else rules.add(shot.rule)
-        with (
-            launch(stage) as command,
-            closing(RequestTail(stage.directory / REQUESTS)) as tail,
-            closing(_Family(command, stage.directory / "output")) as family,
-        ):
-            deadline, last_deadline, look, work = monotonic() + limit_s, inf, 0.0, None
-            while (code := family.process.poll()) is None and monotonic() < deadline:
-                if stop.wait(STEP_S):
+class Runner:
+    """Runs a command again and again. Each run has `limit_s` to reach its fault. `stop` causes InterruptedError."""
+
+    def __init__(self, launch: Launch, limit_s: float, stop: threading.Event) -> None:
+        self._launch, self._limit_s, self._stop = launch, limit_s, stop
+        self._cleaner = ThreadPoolExecutor()
+
+    def close(self) -> None:
+        self._cleaner.shutdown()
+
+    def run(self, shot: Shot | None, patience_s: float = 0.0) -> Run:
+        """After the fault, the command has `patience_s` for each progress."""
+        stage = Stage(Path(tempfile.mkdtemp(prefix="shake-")))
+        with ExitStack() as files, ExitStack() as processes:
+            remover = DirectoryRemover(stage.directory, written_by_threads=False)
+            files.callback(lambda: remover.remove())  # noqa: PLW0108 - its collection would remove the directory
+            rules = FaultRules(stage.directory / RULES)
+            armed = "" if shot is None else rules.add(shot.rule)
+            command = processes.enter_context(self._launch(stage))
+            family = processes.enter_context(closing(_Family(command, stage.directory / "output")))
+            requests = self._watch(family, stage, shot, patience_s, partial(rules.remove, armed))
+            code, now, result = family.process.poll(), wall_ns() / 1e9, stage.result()
+            brokers = max((count for _, count in stage.clusters()), default=0)
+            if result and result[1] is None:  # its fixtures are gone, so the next run need not wait for its exit
+                files.push(processes.pop_all())
+                files.callback(family.wait, EXIT_S)
+                self._cleaner.submit(files.pop_all().close)
+                return Run(requests, True, result[0], brokers=brokers)
+            processes.close()
+            output = (stage.directory / "output").read_text("utf-8", "replace")
+        ending = "it made no progress, and was ended" if code is None else _failure_of(code, output)
+        finished, complaint = result or (now, ending)
+        return Run(requests, complaint is None, finished, code is None and not result, complaint or "", output, brokers)
+
+    def _watch(
+        self, family: "_Family", stage: Stage, shot: Shot | None, patience_s: float, release: Callable[[], None]
+    ) -> list[Request]:
+        """Return the requests when the command has ended, has passed, or has used up its time."""
+        lines: list[Request | Answer] = []
+        deadline, last_deadline, look, work = monotonic() + self._limit_s, inf, 0.0, None
+        with closing(RequestTail(stage.directory / REQUESTS)) as tail:
+            while family.process.poll() is None and monotonic() < deadline:
+                if self._stop.wait(STEP_S):
                     raise InterruptedError("shake was stopped")
+                if (result := stage.result()) and result[1] is None:
+                    break
                 lines += (new := tail.poll())
                 if shot and last_deadline == inf and any(isinstance(line, Request) and line.fault for line in new):
                     if shot.fault.holds:
                         _strike(shot, with_answers(lines), stage)
-                        rules.remove(armed)
+                        release()
                     last_deadline, look = monotonic() + STALLS * patience_s, 0.0
                 if shot and shot.fault is REFUSED_RECORD and last_deadline < inf and any(map(_leaves, new)):
                     deadline = last_deadline = min(last_deadline, monotonic() + LEFT_S)
@@ -122,14 +153,8 @@ def run_once(launch: Launch, shot: Shot | None, limit_s: float, patience_s: floa
                     family.look()
                     if last_deadline < inf and work != (work := work_of(with_answers(lines), spare=())):
                         deadline = min(last_deadline, monotonic() + patience_s)
-            now, result, requests = wall_ns() / 1e9, stage.result(), with_answers(lines + tail.poll())
-        output = (stage.directory / "output").read_text("utf-8", "replace")
-        ending = "it made no progress, and was ended" if code is None else _failure_of(code, output)
-        finished, complaint = result or (now, ending)
-        brokers = max((count for _, count in stage.clusters()), default=0)
-        return Run(requests, complaint is None, finished, code is None and not result, complaint or "", output, brokers)
-    finally:
-        remover.remove()
+            family.look()
+            return with_answers(lines + tail.poll())
 
 
 def _failure_of(code: int, output: str) -> str | None:
@@ -192,14 +217,17 @@ class _Family:
         with suppress(psutil.Error):
             self._seen.update(psutil.Process(self.process.pid).children(recursive=True))
 
+    def wait(self, seconds: float) -> None:
+        with suppress(subprocess.TimeoutExpired):
+            self.process.wait(seconds)
+
     def close(self) -> None:
         """Let the command clean up as after Ctrl-C, and then kill what is left."""
         try:
             if self.process.poll() is None:
                 self.look()
                 self._signal(signal.SIGINT)
-                with suppress(subprocess.TimeoutExpired):
-                    self.process.wait(GRACE_S)
+                self.wait(GRACE_S)
         finally:
             self._signal(signal.SIGKILL)
             for process in self._seen:

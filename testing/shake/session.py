@@ -174,6 +174,7 @@ class Shaken:
 
     def __init__(self, directory: str) -> None:
         self._stage = Stage(Path(directory))
+        self._done = False
         watchers.append(self._stage.attach)
         threading.Thread(target=_end_with, args=(os.getppid(),), daemon=True).start()
         gc.freeze()  # collections of the modules' objects take a third of a short run
@@ -184,12 +185,16 @@ class Shaken:
     def pytest_sessionfinish(self) -> None:
         gc.freeze()
 
+    @pytest.hookimpl(trylast=True)
+    def pytest_unconfigure(self) -> None:
+        if self._done:  # the next run starts now, so the suite's own hooks come first
+            self._stage.tell(None)
+
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
         report = (yield).get_result()
         if report.passed:
-            if call.when == "teardown":
-                self._stage.tell(None)
+            self._done = call.when == "teardown"
         elif call.excinfo is None:
             self._stage.tell(report.outcome)
         else:
