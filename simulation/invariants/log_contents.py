@@ -142,6 +142,10 @@ class Replay(NamedTuple):
     covered: set[int]  # the offsets within its batches, also of records that were removed
 
 
+_Request = tuple[str, int, int, Partition]
+"""The broker, the incarnation of the client, and the id. The listeners for Kafka clients share one incarnation."""
+
+
 class LogContentsChecker(Checker):
     """Checks the contents of logs. The module's docstring lists the invariants."""
 
@@ -155,8 +159,9 @@ class LogContentsChecker(Checker):
         self.contents: dict[Partition, Contents] = {}
         self._batches = Batches()
         self.asked: dict[Partition, int] = {}  # the highest offset that a client asked to delete up to
-        # the offset of each deletion and read, and the time of each search, by client and request
-        self._requests: dict[tuple[str, int, Partition], int] = {}
+        self._deletions: dict[_Request, int] = {}  # the offsets
+        self._reads: dict[_Request, int] = {}  # the offsets
+        self._searches: dict[_Request, int] = {}  # the times; -1: no search by time alone
         # a compacted log with its start, and its sealed segments, at the last check
         self._looked: dict[tuple[str, Partition], tuple[object, tuple[object, ...]]] = {}
         self._names: dict[tuple[str, int], Partition] = {}
@@ -327,14 +332,16 @@ class LogContentsChecker(Checker):
         body = envelope.body
         if type(body) is DeleteRecords:
             for wanted in body.partitions:
-                self._requests[f"{envelope.incarnation}", body.id, wanted.partition] = wanted.offset
+                self._deletions[target, envelope.incarnation, body.id, wanted.partition] = wanted.offset
                 self.asked[wanted.partition] = max(self.asked.get(wanted.partition, 0), wanted.offset)
         elif isinstance(body, Consume):
             for read in body.partitions:
                 if read.partition in self.contents:
-                    self._requests[f"{envelope.incarnation}", body.id, read.partition] = read.offset
-        elif type(body) is FindOffsets and len(body.queries) == 1 and (query := body.queries[0]).timestamp >= 0:
-            self._requests[f"{envelope.incarnation}", body.id, query.partition] = query.timestamp
+                    self._reads[target, envelope.incarnation, body.id, read.partition] = read.offset
+        elif type(body) is FindOffsets:
+            for query in body.queries:
+                time = query.timestamp if len(body.queries) == 1 else -1
+                self._searches[target, envelope.incarnation, body.id, query.partition] = time
 
     def sent(self, world: World, source: str, to: str, envelope: Envelope) -> None:
         body = envelope.body
@@ -343,18 +350,18 @@ class LogContentsChecker(Checker):
                 contents = self.contents.get(part.partition)
                 if contents is not None and part.records is not None and part.error is ErrorCode.NONE:
                     self._served(source, part.partition, contents, bytes(part.records.data))
-                    asked = self._requests.get((f"{envelope.to_incarnation}", body.id, part.partition))
+                    asked = self._reads.get((source, envelope.to_incarnation, body.id, part.partition))
                     if asked is not None and len(part.records):
                         self._skipped(world.hosts[source], part.partition, asked, parse_header(part.records.data))
         elif type(body) is RecordsDeleted:
             for deleted in body.partitions:
-                offset = self._requests.get((f"{envelope.to_incarnation}", body.id, deleted.partition))
+                offset = self._deletions.get((source, envelope.to_incarnation, body.id, deleted.partition))
                 if deleted.error is ErrorCode.NONE and offset is not None:
                     self._deleted(world, source, deleted.partition, offset)
         elif type(body) is OffsetsFound:
             for found in body.offsets:
-                time = self._requests.get((f"{envelope.to_incarnation}", body.id, found.partition))
-                if found.error is ErrorCode.NONE and time is not None and self.copies.seen(found.partition):
+                time = self._searches.get((source, envelope.to_incarnation, body.id, found.partition), -1)
+                if found.error is ErrorCode.NONE and time >= 0 and self.copies.seen(found.partition):
                     self._found(world.hosts[source], found.partition, time, found.offset)
 
     def _found(self, host: Host, partition: Partition, time: int, offset: int) -> None:

@@ -166,7 +166,7 @@ def expiry_compacted(living: Living, topic: str = "table") -> None:
 
 def deleted(living: Living) -> None:
     partition = living.partition_of("expiring")
-    living.lives._requests["1", 7, partition] = 10**6
+    living.lives._deletions[living.leader_of(partition).name, 1, 7, partition] = 10**6
     answer = RecordsDeleted(7, [DeletedPartition(partition, ErrorCode.NONE, 10**6)])
     living.say(living.leader_of(partition), "@expiring-admin#1", answer)
 
@@ -188,7 +188,7 @@ def p21_skipped(living: Living) -> None:
 
 def time(living: Living) -> None:
     partition = living.partition_of("expiring")
-    living.lives._requests["1", 7, partition] = 0
+    living.lives._searches[living.leader_of(partition).name, 1, 7, partition] = 0
     answer = OffsetsFound(7, [FoundOffset(partition, ErrorCode.NONE, 10**6)])
     living.say(living.leader_of(partition), "@expiring-admin#1", answer)
 
