@@ -9,7 +9,7 @@ The cluster of the session has a schema registry if a collected test uses the fi
 
 import tomllib
 from collections.abc import Callable, Generator, Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, chdir, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, chdir, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn, Protocol, cast
@@ -31,12 +31,10 @@ from ..cluster.directory.event_file import Tails
 from ..cluster.directory.layout import ClusterRefused, FormattedCluster
 from ..cluster.directory.own_secrets import own_access
 from ..cluster.event_summary import summarize
-from ..cluster.faults.disk_and_clock import request_directory
 from ..cluster.node.registry_libraries import missing_libraries, need_libraries
 from ..cluster.reading import Reader
 from ..transport.clock import wall_ns
 from ..transport.endpoints import is_address
-from ..transport.kafka.faults.request_log import Answer, Request, RequestTail, read_requests, with_answers
 from .access_changes import undoing_access_changes
 from .topics import create_on_all_replicas, unique_name, unless_gone_or_kept
 
@@ -78,30 +76,12 @@ class Fixtures:
         self._began_ms = wall_ns() // 1_000_000  # of the present test
         self.log_requests = False  # whether the session's cluster allows faults; set it before that cluster starts
         self.before_stop: list[Callable[[pytest.Item, FormattedCluster], None]] = []  # of each `kafka_cluster`
-        self._tail: RequestTail | None = None  # None: nobody has asked for the requests to the session's cluster
-        self._lines: list[Request | Answer] = []  # from `_tail`
         config.add_cleanup(self._open.close)
 
     @property
     def started(self) -> FormattedCluster | None:
         """The cluster of the session, or None if no test has needed it yet."""
         return self._session
-
-    def requests_of(self, item: pytest.Item) -> list[Request]:
-        """Return the requests since the setup of the present test: to its own cluster, which must still run, or else to
-        that of the session, which needs `log_requests`. With `kafka_shared`, those of other workers are among them.
-        """
-        if _OWN_CLUSTER in item.stash:
-            return read_requests(request_directory(item.stash[_OWN_CLUSTER]))
-        if self._session is None:
-            return []
-        self._tail = self._tail or self._open.enter_context(closing(RequestTail(request_directory(self._session))))
-        since = self._began_ms / 1000
-        self._lines += self._tail.poll()
-        self._lines = [
-            line for line in self._lines if (line.answered if isinstance(line, Answer) else line.time) >= since
-        ]
-        return with_answers(self._lines)
 
     # --- Fixtures ---
 
