@@ -43,7 +43,7 @@ _WORDS = {  # by `Request.library`
     ),
     "java": _Words(
         "set enable.idempotence=true and acks=all",
-        "CommitFailedException around commitSync()",
+        "CommitFailedException and RebalanceInProgressException around commitSync()",
         "call get() on the future that send() returns",
         "sendOffsetsToTransaction()",
     ),
