@@ -118,6 +118,9 @@ def _lines(finding: Finding) -> Iterator[str]:
 
 
 def _as_text(line: str) -> str:
-    """Shorten a line, and show its control characters as escapes."""
-    short = line if len(line) <= LINE_CHARACTERS else line[:LINE_CHARACTERS] + "..."
-    return "".join(each if each.isprintable() else repr(each)[1:-1] for each in short)
+    return printable(line if len(line) <= LINE_CHARACTERS else line[:LINE_CHARACTERS] + "...")
+
+
+def printable(line: str) -> str:
+    """Show control characters as escapes. Clients choose their names, and must not steer the terminal."""
+    return "".join(each if each.isprintable() else repr(each)[1:-1] for each in line)

@@ -6,6 +6,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from ...cluster.doctor.report import printable
 from .plan import REFUSED_RECORD, Options, Shot, plan
 from .remedies import remedy
 from .runs import Launch, Runner
@@ -41,8 +42,8 @@ class Finding(NamedTuple):
             "the test": self.run.complaint,
             "remedy": remedy(self.shot.fault, verdict),
             "or": f"if repeats are fine, say so with {declaration}" * (verdict.kind == "repeat"),
-            "run it again": command(self.shot.name),
         }
+        rows = {label: printable(text) for label, text in rows.items()} | {"run it again": command(self.shot.name)}
         lines = [f"  {label + ':':<17}{text}" for label, text in rows.items() if text]
         return "\n".join([f"{self.shot.fault.name}: {_HEADLINES[verdict.kind]}", *lines])
 
@@ -65,8 +66,8 @@ class Outcome:
         parts = {"FOUND with": found, "withstood": self.passed, "spared": self.spared * self.shaken}
         head = "; ".join(f"{label} {', '.join(names)}" for label, names in parts.items() if names)
         if not self.shaken and len(self.remarks) == 1:
-            return [f"NOT SHAKEN: {self.remarks[0]}"]
-        return [head or "NOT SHAKEN", *(f"  {remark}" for remark in self.remarks)]
+            return [f"NOT SHAKEN: {printable(self.remarks[0])}"]
+        return [printable(head) or "NOT SHAKEN", *(f"  {printable(remark)}" for remark in self.remarks)]
 
 
 def shake(launch: Launch, options: Options, first: Run | float, stop: threading.Event) -> Outcome:

@@ -169,6 +169,15 @@ def test_a_finding_fails_twice_beside_a_clean_run_and_the_summary_tells_the_rest
     assert line.startswith(summary) and not others
 
 
+def test_control_characters_of_clients_and_tests_stay_text():
+    requests = [replace(each, client_id="a\x1b[2J") for each in TWICE.requests]
+    twice = TWICE._replace(requests=requests, complaint="one\rtwo")
+    [finding] = shake_with(lambda shot: twice if shot else PIPELINE, PIPELINE, Options(only="lost-ack:2.1")).findings
+    text = finding.text(str, "")
+    assert r"a\x1b[2J" in text and r"one\rtwo" in text
+    assert shake_with(lambda _: twice, twice, Options()).lines()[0].endswith(r"one\rtwo")
+
+
 def test_the_limit_bounds_the_runs_and_is_named():
     tried = []
     outcome = shake_with(lambda shot: tried.append(shot) or PIPELINE, PIPELINE, Options(limit=2))
