@@ -20,6 +20,7 @@ RECOVERY_S = 8.0  # the same after other faults, where the client library may ba
 
 _CLIENT_ERROR = re.compile(
     r"kafka\.errors\.|Kafka\w*(Error|Exception)|CommitFailed|UNKNOWN_MEMBER|NOT_(LEADER|COORDINATOR)"
+    r"|\b(Broker|Local): [A-Z]"  # the texts of librdkafka, which a framework keeps in an exception of its own
 )
 _TIMEOUT = re.compile(r"time[d_ ]*out(Error|Exception|\b)", re.IGNORECASE)
 

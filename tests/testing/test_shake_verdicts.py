@@ -59,6 +59,7 @@ LOST = write("out", 1, fault="disconnect")
 LATE = write("out", 1, fault="delay")
 REFUSED = write("out", 1, fault="INVALID_RECORD", error="INVALID_RECORD")
 FAILED_COMMIT = "aiokafka.errors.CommitFailedError: the group has rebalanced"
+WRAPPED = "framework.CheckpointError: Commit failed: Broker: Unknown member"
 
 
 def shot(fault):
@@ -126,6 +127,7 @@ VERDICTS = {
     "a dead task in a living client": ("removed-member", run(*FEED, REMOVED, *REJOIN, wait=5), "stall"),
     "a slow rebalance": ("removed-member", run(*FEED, REMOVED, 5, *REJOIN, wait=1), "unclear"),
     "a crash at the commit": ("removed-member", run(*FEED, REMOVED, complaint=FAILED_COMMIT), "exit"),
+    "a crash in the words of a framework": ("removed-member", run(*FEED, REMOVED, complaint=WRAPPED), "exit"),
     "a skipped record": ("removed-member", run(*FEED, REMOVED, *handle(2, 3)), "loss"),
     "a loud failure": ("refused-record", run(*FEED, REFUSED, wait=9, ended=True), "passed"),
     "a dead letter": ("refused-record", run(*FEED, REFUSED, write("dead", 1), commit(1), *handle(2, 3)), "passed"),
