@@ -23,6 +23,7 @@ from ...actors.messages.envelope import Partition
 from ...storage.disk.interface import StorageError
 from ...storage.log.leader_epochs import EpochEntry
 from ...storage.log.log import CorruptLog
+from ...storage.log.recovery import RecoverLog
 from ..log_mirror import Line, LogMirror, LogView
 from ..oracle import Checker
 from ..state_views import EpochLogView, LeadingView, ReplicaView, broker_epoch_of, images_of, leading_of, replicas_of
@@ -85,6 +86,12 @@ class History(msgspec.Struct):
             return 0, 0
         end = next(reversed(self.ends))
         return end, self.ends[end]
+
+
+def _is_sound(host: Host, copy: ReplicaLog) -> bool:
+    """A broker may also open the files of an empty log that were damaged after it had read them."""
+    found = RecoverLog(copy.directory).run(host.disk)
+    return found.corrupt is None and found.topic_id == copy.partition.topic
 
 
 class ReplicaLogsChecker(Checker):
@@ -172,7 +179,8 @@ class ReplicaLogsChecker(Checker):
         """The excuse of a log ends when it is in sync again, but not before the checker has seen what it has lost."""
         state = self.metadata.partitions.get(copy.partition)
         if replica.log is not copy.log or host.life != copy.life:
-            self.oracle.lossy.opened(host.name, copy.directory, world.now, empty=replica.log.end == 0)
+            empty = replica.log.end == 0 and self.lossy(copy) and _is_sound(host, copy)
+            self.oracle.lossy.opened(host.name, copy.directory, world.now, empty=empty)
         elif state is not None and not copy.blind and any(self._is_registered(host, number) for number in state.isr):
             self.oracle.lossy.in_sync(host.name, copy.directory)
 

@@ -28,6 +28,7 @@ from barnabas.actors.metadata.records import VotersChanged
 from barnabas.actors.metadata.snapshot import write_snapshot
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
+from barnabas.simulation.invariants.replica_logs import _is_sound
 from barnabas.simulation.invariants.snapshots import SnapshotsChecker
 from barnabas.simulation.invariants.trial_restarts import TrialRestartsChecker
 from barnabas.simulation.log_mirror import Line
@@ -636,6 +637,15 @@ def test_only_an_unfinished_copy_of_a_compacted_log_may_begin_again_when_it_is_o
     replica.following.hw, copy.log = 0, None
     with nullcontext() if unfinished else pytest.raises(Violation, match="DURABLE"):
         calm.sim.copies.handled(calm.world, calm.follower)
+
+
+def test_an_empty_log_that_is_opened_with_its_damaged_files_has_replaced_nothing() -> None:
+    """Found by seed 103190321750664: a bit of the topic id flipped after the broker had read it."""
+    calm = Calm()
+    copy, disk = calm.copy(calm.follower), cast(MemoryDisk, calm.follower.disk)
+    assert _is_sound(calm.follower, copy)
+    disk.corrupt(f"{copy.directory}/partition.metadata", 30, 7)
+    assert not _is_sound(calm.follower, copy)
 
 
 def test_trials_pass_on_a_sound_disk_and_leave_it_as_it_is_and_each_loses_other_writes(monkeypatch) -> None:
