@@ -17,6 +17,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from typing import Literal
 
+from msgspec.structs import replace
+
 from ...storage.disk.interface import Generation
 from ..errors import ErrorCode
 from ..kernel import Context, Millis, PeriodicTimer, Timer, idle_interval_ms
@@ -133,6 +135,7 @@ class BrokerLifecycle:
             life,
             self.listeners,
             nameless=nameless,
+            replaces=-1,
         )
         self._ask(ctx)
 
@@ -159,14 +162,18 @@ class BrokerLifecycle:
         self.refused = answer.reason
         asked, self._last_controller = self._last_controller, -1
         known = answer.leader in self.controllers and answer.leader != asked
-        if answer.error is ErrorCode.NOT_CONTROLLER and known:
-            self.controllers.active = answer.leader
-            self._ask(ctx)
+        assert self._register is not None
+        if answer.broker_epoch >= 0 and answer.broker_epoch != self._register.replaces:
+            self._register = replace(self._register, replaces=answer.broker_epoch)
+        elif answer.error is not ErrorCode.NOT_CONTROLLER or not known:
+            return False
+        self.controllers.active = answer.leader
+        self._ask(ctx)
         return False
 
     def is_displaced(self, registered: BrokerState | None) -> bool:
         """Whether the controller has taken a late request of an earlier process for a start with an older copy of the
-        directory. It does so if this broker was cut off, and then never accepts this process again.
+        directory. One of release 0.3.0 does so if this broker was cut off, and then never accepts this process again.
         """
         if registered is None or self._register is None or not 0 <= self.broker_epoch < registered.epoch:
             return False

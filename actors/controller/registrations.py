@@ -8,7 +8,9 @@ Each node locks its data directory as long as it runs. So a registration with th
 earlier process has ended, and replaces it at once. A registration with another directory id must wait until the session
 of the earlier process has ended. The controller refuses a delayed registration of an earlier process; it recognises it
 by its incarnation, or by the number of starts that the directory counts. If a directory returns with a smaller count,
-it is an older copy: it may join after the session has ended, and proves nothing about its logs.
+it is an older copy: it may join after the session has ended, and proves nothing about its logs. A late request
+of a dead process looks the same, and would take the broker out of every ELR. So a process with an older or another
+directory must first repeat the epoch that it replaces, which a process that ended before cannot know.
 
 Fencing is cheap and reversible. Safety depends on epochs and never on the time of fencing. The controller fences a
 broker when its session ends. (Heartbeats of a broker that receives no answers do not renew the session: see
@@ -120,6 +122,8 @@ class Registrations:
         if older and known is not None and self._sessions.alive(known.id, known.incarnation, ctx.now):
             reason = f"A later start of broker {message.broker} has registered already."
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
+        if known is not None and (older or not same_directory) and message.replaces not in (None, known.epoch):
+            return self._refused(message, ErrorCode.STALE_BROKER_EPOCH, "", known.epoch)
         restart = Restart(
             same_directory=same_directory and not older,
             same_boot=message.same_boot,
@@ -179,10 +183,8 @@ class Registrations:
         epoch = self._image.brokers[message.broker].epoch
         return Registered(message.id, ErrorCode.NONE, epoch, self._image.controller)
 
-    def _refused(self, message: Register, error: ErrorCode, reason: str) -> ControllerResult:
-        return ControllerResult(
-            [], reply=lambda: Registered(message.id, error, leader=self._image.controller, reason=reason)
-        )
+    def _refused(self, message: Register, error: ErrorCode, reason: str, epoch: int = -1) -> ControllerResult:
+        return ControllerResult([], reply=lambda: Registered(message.id, error, epoch, self._image.controller, reason))
 
     def _forget(self, broker: int) -> None:
         self._fenced_on_disconnect.pop(broker, None)

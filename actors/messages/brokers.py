@@ -29,6 +29,7 @@ class Register(Message, frozen=True):
     - `listeners`: the advertised addresses for other protocols, as name -> "HOST:PORT".
     - `nameless`: logs without a readable topic id. The name of their directory stands in its place. With such logs
       `directory_id` ends with "?", so that a controller that does not know this field trusts no log of the broker.
+    - `replaces`: the broker epoch that a refusal has named to this process; -1: none. None: it cannot repeat one.
     """
 
     sent_by = Sender.BROKER
@@ -46,11 +47,12 @@ class Register(Message, frozen=True):
     life: int = 0
     listeners: dict[str, str] = {}
     nameless: list[RecoveredReplica] = []
+    replaces: int | None = None
 
 
 class Registered(Message, frozen=True):
     """The answer to `Register`. `broker_epoch` is the metadata offset of the registration. `leader` is the id of the
-    active controller, or -1.
+    active controller, or -1. A refusal with a broker epoch asks for the same request with this epoch in `replaces`.
     """
 
     sent_by = Sender.CONTROLLER

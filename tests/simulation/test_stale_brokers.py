@@ -1,6 +1,7 @@
 """A broker that is cut off: it tells no client that an existing topic is missing, and it comes back."""
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.actors.clients.commands import AlterCluster, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
@@ -59,8 +60,8 @@ def test_a_broker_with_a_lease_does(cluster):
     assert failure_of_a_record(cluster, "nowhere").why is Why.UNKNOWN_TOPIC
 
 
-def test_a_broker_ends_when_a_late_registration_of_its_last_process_replaces_it(cluster):
-    """Found by seed 347796335849441: the broker stayed fenced for ever."""
+def register_late(cluster, **changes):
+    """Deliver the request of a process that has never registered, while its successor is cut off and fenced."""
     world, name, requests = cluster.world, cluster.outsider, []
 
     class Tap(NullObserver):
@@ -76,8 +77,23 @@ def test_a_broker_ends_when_a_late_registration_of_its_last_process_replaces_it(
     world.network = Island(name)
     cluster.run(4_000)
     active = world.hosts[cluster.active()]
-    world.input(active, lambda: active.node.deliver(requests[0], "@late#0", *world.times(active)))
+    brokers, number = active.node.actors["controller"].image.brokers, int(name[1:])
+    epoch, late = brokers[number].epoch, replace(requests[0], body=replace(requests[0].body, **changes))
+    world.input(active, lambda: active.node.deliver(late, "@late#0", *world.times(active)))
     cluster.run(100)
     world.network = Perfect()
-    cluster.until(lambda: world.hosts[name].node is None)
-    assert "a late registration" in world.hosts[name].stopped
+    return brokers[number].epoch != epoch
+
+
+@pytest.mark.parametrize("changes", [{}, {"directory_id": "of a disk that was replaced"}])
+def test_a_late_registration_of_a_dead_process_replaces_nobody(cluster, changes):
+    """Found by seed 593607320048914: the only eligible replica lost its place, and its partitions got no leader."""
+    assert not register_late(cluster, **changes)
+
+
+def test_a_broker_ends_when_a_late_registration_of_release_0_3_replaces_it(cluster):
+    """Found by seed 347796335849441: the broker stayed fenced for ever."""
+    host = cluster.world.hosts[cluster.outsider]
+    assert register_late(cluster, replaces=None)
+    cluster.until(lambda: host.node is None)
+    assert "a late registration" in host.stopped
