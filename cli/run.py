@@ -30,18 +30,19 @@ def run_command(arguments: argparse.Namespace) -> int:
     from ..cluster.cluster import Cluster
     from ..cluster.config.overrides import in_one_directory, with_request_log
 
-    shaking = any(value for name, value in vars(arguments).items() if name.startswith("shake"))
+    given = {name.partition("_")[0] for name, value in vars(arguments).items() if value}
+    shaking, examining = "shake" in given, "doctor" in given  # each of their options turns them on
     if shaking:
         from . import shake
 
         shake.options_of(arguments)  # refuses wrong ones before the first run
-    config = in_one_directory(with_request_log(config) if arguments.doctor or shaking else config)
+    config = in_one_directory(with_request_log(config) if examining or shaking else config)
     default_signals()
     interrupt_on_ending_signals()
     with Cluster(config=config) as cluster:
         code = _call(words, _environment(cluster))
         clean = shake.clean_run(cluster, code) if shaking else None
-        if arguments.doctor:
+        if examining:
             from .doctor import after_command
 
             code = after_command(cluster.formatted, arguments, code)

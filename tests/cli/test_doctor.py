@@ -46,7 +46,7 @@ def test_a_finding_fails_a_command_that_passes(tmp_path):
         producer.produce("t", b"x")
         print(producer.flush(60))
     """
-    words = ["run", "--brokers=1", "--topic=t", "--doctor", "--doctor-json=found.json", "--", sys.executable, "-c"]
+    words = ["run", "--brokers=1", "--topic=t", "--doctor-json=found.json", "--", sys.executable, "-c"]
     with home(tmp_path) as place:
         process = place.begin(["-m", "barnabas", *words, program])
         output, said = process.communicate(timeout=300)
