@@ -103,6 +103,7 @@ class _ShakeOnDemand:
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
         self._in_worker = hasattr(config, "workerinput")
+        self._environment = dict(os.environ)  # tests may leave the addresses of their clusters there
         self._loaded: Shaker | None = None
         if config.getoption("kafka_shake") or config.getoption("kafka_fault") is not None:
             self._shaker()
@@ -111,7 +112,7 @@ class _ShakeOnDemand:
         if self._loaded is None:
             from .shake.session import Shaker
 
-            self._loaded = Shaker(self._config)
+            self._loaded = Shaker(self._config, self._environment)
             self._config.pluginmanager.register(self._loaded, _SHAKER)
         return self._loaded
 
@@ -128,10 +129,7 @@ class _ShakeOnDemand:
     def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, Any, None]:
         result = yield
         if self._loaded is not None and result.excinfo is None:
-            try:
-                self._loaded.shake_all(session)
-            except KeyboardInterrupt:  # a wrapper of this kind must not raise
-                session.testsfailed += 1
+            self._loaded.shake_all(session)
 
 
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
@@ -177,7 +175,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(Shaken(stage), _SHAKEN)
         return
     config.pluginmanager.register(_ShakeOnDemand(config))
-    if config.getoption("kafka_doctor"):
+    if config.getoption("kafka_doctor") or config.getoption("kafka_doctor_json"):
         from .doctor import Doctor
 
         config.pluginmanager.register(Doctor(config, _fixtures(config)), "barnabas-doctor")

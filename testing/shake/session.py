@@ -11,7 +11,7 @@ import shlex
 import signal
 import sys
 import threading
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict, fields, replace
@@ -32,14 +32,15 @@ from .runs import Command, Stage
 _OURS = ("kafka", "kafka_topic", "kafka_cluster", "kafka_reader", "kafka_client_config")
 _KEYWORDS = ("when", *(each.name for each in fields(Options) if each.name != "only"))
 _WHEN = ("always", "asked", "never")
+_LEFT_OUT = ("--kafka-shake", "--kafka-fault", "--", "--pyargs", "--pdb", "--trace")
 _MARKED = pytest.StashKey[tuple[str, Options]]()
 
 
 class Shaker:
     """Chooses tests where they run, and shakes them in the main process. Reports carry the choice there."""
 
-    def __init__(self, config: pytest.Config) -> None:
-        self._config = config
+    def __init__(self, config: pytest.Config, environment: Mapping[str, str]) -> None:
+        self._config, self._environment = config, environment
         try:
             self._options = Options(only=config.getoption("kafka_fault"))
         except ValueError as error:
@@ -49,9 +50,15 @@ class Shaker:
         self._with_cluster: set[str] = set()  # the suite's fixtures that have started one
         self._reports: dict[str, list[pytest.TestReport]] = {}
         self._outcomes: dict[str, Outcome] = {}
+        self._given: list[str] = []  # the user's options
+        self._interrupted = False
         if self._asked:
             watchers.append(self._count)
             config.add_cleanup(partial(watchers.remove, self._count))
+
+    def pytest_addoption(self, parser: pytest.Parser) -> None:
+        """pytest calls this hook also for a plugin that comes late. Nothing else gives the parser."""
+        self._parser = parser
 
     # --- Where tests run ---
 
@@ -97,6 +104,7 @@ class Shaker:
 
     def shake_all(self, session: pytest.Session) -> None:
         tests, stop = list(self._reports.values()), threading.Event()
+        self._given = options_among([*map(str, self._config.invocation_params.args)], self._parser)
         workers = len(self._config.getoption("tx", None) or ()) or 1
         if tests and (terminal := self._config.pluginmanager.get_plugin("terminalreporter")):
             terminal.write_line(f"\nshaking {len(tests)} test{'s' * (len(tests) > 1)}")
@@ -109,9 +117,15 @@ class Shaker:
                         self._config.hook.pytest_runtest_logreport(report=self._failure(reports[-1], outcome))
                     if session.shouldfail:  # as with -x
                         break
+            except KeyboardInterrupt:  # the hook that calls this method must not raise
+                self._interrupted = True
             finally:
                 stop.set()
                 pool.shutdown(cancel_futures=True)
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self._interrupted:
+            session.exitstatus = pytest.ExitCode.INTERRUPTED
 
     def _shake(self, stop: threading.Event, reports: list[pytest.TestReport]) -> Outcome:
         chosen = reports[-1].kafka_shake
@@ -126,31 +140,27 @@ class Shaker:
 
     @contextmanager
     def _child(self, target: str, stage: Stage) -> Iterator[Command]:
-        has = self._config.pluginmanager.hasplugin
-        words = [sys.executable, "-m", "pytest", *self._given(), target, f"--basetemp={stage.directory / 'base'}"]
-        words += ["-o", f"cache_dir={stage.directory / 'cache'}"] * has("cacheprovider")
-        words += ["-n0"] * hasattr(self._config.option, "numprocesses") + ["--no-cov"] * has("_cov")
-        places = {SHAKE_STAGE: str(stage.directory), "TMPDIR": str(stage.directory)}  # also a killed run leaves nothing
-        yield Command(words, {**os.environ, **places}, self._config.invocation_params.dir)
-
-    def _given(self) -> list[str]:
-        """Return the user's options, without those of shake and without the paths of tests."""
-        words = [str(word) for word in self._config.invocation_params.args][::-1]
-        for path in self._config.getoption("file_or_dir") or ():
-            if path in words:
-                words.remove(path)
-        while "--kafka-fault" in words:
-            at = words.index("--kafka-fault")
-            del words[at - 1 : at + 1]
-        ours = ("--kafka-shake", "--kafka-fault", "--", "--pyargs", "--pdb", "--trace")
-        return [word for word in reversed(words) if word.partition("=")[0] not in ours]
+        config, directory = self._config, stage.directory
+        own = {  # by the name in `config.option`; a run must not write the files of the session
+            "cacheclear": ["-o", f"cache_dir={directory / 'cache'}"],
+            "log_file": [f"--log-file={directory / 'log'}"],
+            "xmlpath": ["--junitxml="],
+            "numprocesses": ["-n0"],
+            "no_cov": ["--no-cov"],
+        }
+        words = [sys.executable, *["-P"] * (Path(sys.argv[0]).name == "pytest"), "-m", "pytest", *self._given]
+        words += [word for name, more in own.items() if hasattr(config.option, name) for word in more]
+        words += ["-c", str(config.inipath)] if config.inipath else []  # another one may be closer to the test
+        words += [f"--basetemp={directory / 'base'}", target]  # a bare `--cov` would take the next word
+        places = {SHAKE_STAGE: str(directory), "TMPDIR": str(directory)}  # also a killed run leaves nothing
+        yield Command(words, {**self._environment, **places}, config.invocation_params.dir)
 
     def _failure(self, last: pytest.TestReport, outcome: Outcome) -> pytest.TestReport:
         """Return the findings as a failure of the test, which every other plugin then reports in its own way."""
         program = [Path(sys.executable).name, "-m", "pytest"] if sys.argv[0].endswith("__main__.py") else ["pytest"]
 
         def command(shot: str) -> str:
-            return shlex.join([*program, *self._given(), last.kafka_shake["target"], f"--kafka-fault={shot}"])
+            return shlex.join([*program, *self._given, f"--kafka-fault={shot}", last.kafka_shake["target"]])
 
         texts = [each.text(command, "@pytest.mark.kafka_shake(repeats=True)") for each in outcome.findings]
         shown = outcome.findings if self._options.only else []
@@ -169,6 +179,22 @@ class Shaker:
         terminalreporter.line(f"tests shaken: {shaken}, not shaken: {len(outcomes) - shaken}, findings: {found}")
 
 
+def options_among(words: Sequence[str], parser: pytest.Parser) -> list[str]:
+    """Return the words of a command without the paths of tests, the options of shake, and those for a debugger."""
+
+    def paths(count: int) -> list[str]:
+        known, others = parser.parse_known_and_unknown_args(words[:count])
+        return [word for word in (*known.file_or_dir, *others) if not word.startswith("-")]
+
+    kept, every, found = [], paths(len(words)), 0
+    for at, word in enumerate(words):
+        if word in every and found < (found := len(paths(at + 1))):  # not the second `app` of `app --cov app`
+            continue
+        if word.partition("=")[0] not in _LEFT_OUT and not (at and words[at - 1] == "--kafka-fault"):
+            kept.append(word)
+    return kept
+
+
 class Shaken:
     """In a child process: attaches each cluster to the stage, and tells the result of the test."""
 
@@ -178,6 +204,9 @@ class Shaken:
         watchers.append(self._stage.attach)
         threading.Thread(target=_end_with, args=(os.getppid(),), daemon=True).start()
         gc.freeze()  # collections of the modules' objects take a third of a short run
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        del session.config.args[:-1]  # `addopts` may name more tests
 
     def pytest_collection_finish(self) -> None:
         gc.freeze()

@@ -7,6 +7,7 @@ from textwrap import dedent
 
 import pytest
 
+from barnabas.testing.shake.session import options_among
 from support.real_clusters import home
 from support.recipes import DOCS, PYTEST
 
@@ -34,11 +35,40 @@ def test_a_command_gets_a_finding_at_the_chosen_request_and_the_line_that_repeat
     assert shlex.split(re.search("run it again: (.*)", report)[1]) == ["barnabas", *words]
 
 
+@pytest.mark.parametrize(
+    ("words", "kept"),
+    [
+        ("app --ignore app --kafka-shake", "--ignore app"),
+        ("-k app -x app b --kafka-fault lost-ack", "-k app -x"),
+        ("a -x b --kafka-fault=lost-ack --pdb", "-x"),
+        ("-x -- a", "-x"),
+    ],
+)
+def test_further_runs_get_the_options_of_the_session_but_not_its_paths(pytestconfig, words, kept):
+    assert options_among(words.split(), pytestconfig._parser) == kept.split()
+
+
 def pytest_in(directory, *words):
     with home(directory) as place:
         process = place.begin([*PYTEST, *words])
         output = "".join(process.communicate(timeout=400))
     return process.returncode, output
+
+
+LEAVES_TRACES = """
+    import logging, os, pytest
+
+    def pytest_runtest_call():
+        assert "LEFT" not in os.environ
+        os.environ["LEFT"] = "by the first run"
+        logging.warning("ran in %d", os.getpid())
+
+    def pytest_itemcollected(item):
+        item.add_marker(pytest.mark.kafka_shake(when="asked", limit=1))
+
+    def pytest_terminal_summary(terminalreporter):
+        terminalreporter.line(f"ended in {os.getpid()}")
+"""
 
 
 @pytest.mark.long
@@ -47,11 +77,14 @@ def test_the_example_of_the_readme_has_its_finding_until_it_is_repaired(tmp_path
     code, finding = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)[:2]
     (tmp_path / "pytest.ini").write_text(SMALL)
     (tmp_path / "test_payments.py").write_text(code)
-    status, output = pytest_in(tmp_path, "--kafka-shake")
+    (tmp_path / "conftest.py").write_text(dedent(LEAVES_TRACES))
+    status, output = pytest_in(tmp_path, "--kafka-shake", "--log-file=log")
     assert status == 1 and "1 failed, 1 passed" in output, output
-    shown = re.sub(r"python\S* -m pytest .*?(?=test_payments)", "pytest ", output)
+    assert re.findall(r"ran in (\d+)", (tmp_path / "log").read_text()) == re.findall(r"ended in (\d+)", output)
+    shown = re.sub(r"python\S* -m pytest .*?(?=--kafka-fault)", "pytest ", output)
     assert re.sub("-[0-9a-f]{12}", "", finding) in re.sub("-[0-9a-f]{12}", "", shown)
 
+    (tmp_path / "conftest.py").unlink()
     repaired = re.search("The repaired line is `(.*?)`", section)[1]
     (tmp_path / "test_payments.py").write_text(re.sub("producer = .*", repaired, code))
     status, output = pytest_in(tmp_path, *finding.split()[-2:])
@@ -97,9 +130,11 @@ STALLS = """
 @pytest.mark.long
 def test_the_marker_finds_a_stall_under_xdist_and_the_run_is_ended_with_its_children(tmp_path):
     (tmp_path / "test_it.py").write_text(dedent(STALLS))
+    (tmp_path / "test_a.py").write_text("def test_another(): assert False")
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = test_a.py test_it.py")
     status, output = pytest_in(tmp_path, "-n1", "--basetemp=base")
     assert status == 1 and "removed-member: the application stalls" in output, output
     assert "it made no progress, and was ended" in output
-    assert "'test_it.py::test_stalls[a b]' --kafka-fault=removed-member:1.1" in output
+    assert "--kafka-fault=removed-member:1.1 'test_it.py::test_stalls[a b]'" in output
     assert "test_fails: NOT SHAKEN: it fails without a fault" in output
     assert "tests shaken: 1, not shaken: 1, findings: 1" in output
