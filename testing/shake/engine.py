@@ -107,6 +107,8 @@ def shake_with(attempt: Callable[[Shot | None], Run], clean: Run, options: Optio
                 outcome.remarks.append(f"{shot.name} is not repeatable: first {verdict.kind}, then {again.kind}")
         elif verdict.kind == "passed":
             outcome.passed.append(shot.name)
+            if verdict.what:
+                outcome.remarks.append(f"{shot.name} went unnoticed by the test: {verdict.what}")
         else:
             result = "was not hit" if verdict.kind == "missed" else "has no verdict"
             outcome.remarks.append(f"{shot.name} {result}: {verdict.what}")

@@ -61,9 +61,11 @@ def judge(shot: Shot, clean: Run, run: Run, options: Options) -> Verdict:
     if struck.time > run.finished:
         return Verdict("missed", "the test failed before the request")
     if run.passed:
-        return Verdict("passed")
+        later = [each for each in stream.requests if each.time > struck.time]
+        twice = 0 if shot.fault.at_commit or options.repeats else _stored_twice(struck, stream.name, later)
+        return Verdict("passed", f"{stream.name} has {_records(twice)} twice" if twice else "")
     kind, what = _explain(shot, struck, stream.name, clean, run, options)
-    return Verdict("passed" if kind == "repeat" and options.repeats else kind, what, struck, stream.name)
+    return Verdict("passed") if kind == "repeat" and options.repeats else Verdict(kind, what, struck, stream.name)
 
 
 def _explain(shot: Shot, struck: Request, name: str, clean: Run, run: Run, options: Options) -> tuple[Kind, str]:

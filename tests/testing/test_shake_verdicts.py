@@ -156,7 +156,7 @@ TWICE = VERDICTS["a batch twice"][1]
     ("runs", "summary"),
     [
         ([PIPELINE, TWICE, PIPELINE, TWICE], "FOUND with lost-ack:2.1"),
-        ([PIPELINE, TWICE._replace(passed=True)], "withstood lost-ack:2.1"),
+        ([PIPELINE, run(*FEED, LOST, commit(1), *handle(2, 3), passed=True)], "withstood lost-ack:2.1"),
         ([PIPELINE, TWICE, PIPELINE, TWICE._replace(passed=True)], "NOT SHAKEN: lost-ack:2.1 is not repeatable"),
         ([PIPELINE, TWICE, run(*FEED)], "NOT SHAKEN: it is not repeatable"),
         ([PIPELINE, PIPELINE], "NOT SHAKEN: lost-ack:2.1 was not hit"),
@@ -178,6 +178,16 @@ def test_control_characters_of_clients_and_tests_stay_text():
     text = finding.text(str, "")
     assert r"a\x1b[2J" in text and r"one\rtwo" in text
     assert shake_with(lambda _: twice, twice, Options()).lines()[0].endswith(r"one\rtwo")
+
+
+@pytest.mark.parametrize("passed", [True, False])
+def test_a_batch_that_is_stored_twice_is_told_although_the_test_passes(passed):
+    def remarks(**options):
+        shaken = TWICE._replace(passed=passed)
+        return shake_with(lambda _: shaken, PIPELINE, Options(only="lost-ack:2.1", **options)).remarks
+
+    assert not remarks(repeats=True)
+    assert (remarks() == ["lost-ack:2.1 went unnoticed by the test: out has 1 record twice"]) == passed
 
 
 def test_the_limit_bounds_the_runs_and_is_named():
