@@ -121,12 +121,13 @@ def auto_created_topic(history: History) -> Iterator[Symptom]:
 
 def idle_members(history: History) -> Iterator[Symptom]:
     counts = {topic: count for each in history.requests for topic, count in each.partition_counts.items()}
-    topics: defaultdict[str, set[str]] = defaultdict(set)
-    members: defaultdict[str, set[str]] = defaultdict(set)
+    topics: defaultdict[object, set[str]] = defaultdict(set)
+    members: defaultdict[object, set[str]] = defaultdict(set)
     for each in history.of("JoinGroup", "ConsumerGroupHeartbeat"):
         if each.errors or each.answer is None:
             continue
-        group = each.body["group_id"]
+        name = each.body["group_id"]
+        group = history.run(each), name  # the next test may use the name with other topics
         topics[group].update(subscription(each))
         if each.api == "JoinGroup":  # only the leader gets the list
             members[group] = {member["member_id"] for member in each.answer["members"]}
@@ -137,7 +138,7 @@ def idle_members(history: History) -> Iterator[Symptom]:
         if subscription(each) and len(members[group]) > len(topics[group]) and topics[group] <= counts.keys():
             partitions = sum(counts[topic] for topic in topics[group])
             if len(members[group]) > partitions:
-                text = f"was one of {len(members[group])} members of {group!r}, whose partitions are only {partitions}"
+                text = f"was one of {len(members[group])} members of {name!r}, whose partitions are only {partitions}"
                 yield Symptom([each], text)
 
 
@@ -153,8 +154,11 @@ def commit_one_short(history: History) -> Iterator[Symptom]:
         if each.api == "OffsetCommit":
             for place, offset in offsets(each, "committed_offset").items():
                 last[history.run(each), each.body["group_id"], place] = offset, each
+    # A group that has committed the very end of one partition counts rightly, and has only stopped in the other.
+    exact = {key[:2] for key, (at, commit) in last.items() if ends.get((key[0], client_of(commit), key[2])) == at}
     for (run, group, place), (offset, commit) in last.items():
-        if ends.get((run, client_of(commit), place)) == offset + 1 and place[0] not in marked:
+        short = ends.get((run, client_of(commit), place)) == offset + 1
+        if short and place[0] not in marked and (run, group) not in exact:
             yield Symptom([commit], f"got offset {offset} of {_place(place)}, and {group!r} last committed {offset}")
 
 

@@ -39,18 +39,18 @@ def keyed(partition, **fields):
     return produce(keys=[("t", partition, [b"ann"])], **fields)
 
 
-def fetch(offset=0, end=None, isolation=0, aborts=False, error=None, **fields):
+def fetch(offset=0, end=None, isolation=0, aborts=False, error=None, topic="t", **fields):
     body = {"isolation_level": isolation, "topics": [{"partitions": [{"fetch_offset": offset}]}]}
-    return request("Fetch", "t", body, results=[Result("t", 0, error, end and (offset, end), aborts)], **fields)
+    return request("Fetch", topic, body, results=[Result(topic, 0, error, end and (offset, end), aborts)], **fields)
 
 
-def commit(offset=0, **fields):
+def commit(offset=0, topic="t", **fields):
     body = {"group_id": "g", "topics": [{"partitions": [{"committed_offset": offset}]}]}
-    return request("OffsetCommit", "t", body, **fields)
+    return request("OffsetCommit", topic, body, **fields)
 
 
-def join(members):
-    protocols = [{"metadata": b64encode(b"\0\0\0\0\0\1\0\1t").decode()}]
+def join(members, topic=b"t"):
+    protocols = [{"metadata": b64encode(b"\0\0\0\0\0\1\0\1" + topic).decode()}]
     answer = {"members": [{"member_id": str(number)} for number in range(members)]}
     return request(
         "JoinGroup", None, {"group_id": "g", "protocol_type": "consumer", "protocols": protocols}, answer=answer
@@ -143,6 +143,7 @@ CASES = {
     "a member replaces another": ([*map(beat, "abc"), beat("a", -1), beat("d"), fetch()], ""),
     "a commit of the last record": ([fetch(0, 3), commit(2)], "commit-one-short?"),
     "a commit after the last record": ([fetch(0, 3), commit(2), commit(3)], ""),
+    "a stop in one of two partitions": ([fetch(0, 3), fetch(0, 1, topic="u"), commit(2), commit(1, "u")], ""),
     "a commit before a marker": ([produce(transaction="x"), fetch(0, 3), commit(2)], ""),
     "a jump": ([fetch(0, 3), fetch(5)], "skipped-offsets?"),
     "a reset": ([fetch(0, error="OFFSET_OUT_OF_RANGE"), fetch(5)], "skipped-offsets?"),
@@ -178,6 +179,12 @@ def test_a_failed_test_gives_only_hints():
 
 def test_ten_producers_may_be_ten_tests_unless_the_test_is_known():
     assert verdict(producers(TEN), runs=()) == "producer-per-record?"
+
+
+def test_the_topics_of_an_earlier_test_do_not_hide_idle_members():
+    earlier, later = [join(1, b"u"), fetch(topic="u")], [join(4), fetch()]
+    history = History(earlier + later, runs_of=lambda each: [RUN._replace(test=str(each in later))])
+    assert [symptom.requests for symptom in RULES["idle-members"].find(history)] == [later[:1]]
 
 
 def test_a_rule_can_be_turned_off():
