@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 _FIXTURES = "barnabas-fixtures"  # its name among the plugins
 _SHAKER, _SHAKEN = "barnabas-shaker", "barnabas-shaken"
 SHAKE_STAGE = "BARNABAS_SHAKE_STAGE"  # a variable for the child processes of shake
+SHAKE_CUE = "begin"  # a file in that directory
 
 
 class _PlainImports:
@@ -132,7 +134,16 @@ class _ShakeOnDemand:
             self._loaded.shake_all(session)
 
 
+def _await_cue() -> None:
+    """Shake starts a pytest during the run before it. The suite's code must wait for the end of that run."""
+    while (stage := os.environ.get(SHAKE_STAGE)) and not os.path.exists(os.path.join(stage, SHAKE_CUE)):
+        if not os.path.isdir(stage):  # the session was killed
+            os._exit(1)
+        time.sleep(0.01)
+
+
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    _await_cue()
     finder = _PlainImports()
     sys.meta_path.insert(0, finder)
     early_config.add_cleanup(lambda: sys.meta_path.remove(finder) if finder in sys.meta_path else None)
@@ -169,6 +180,7 @@ def pytest_configure(config: pytest.Config) -> None:
         "for each fault that fits it",
     ):
         config.addinivalue_line("markers", marker)
+    _await_cue()  # if a conftest.py has loaded this plugin, pytest has not called the earlier hook
     if stage := os.environ.pop(SHAKE_STAGE, None):
         from .shake.session import Shaken
 

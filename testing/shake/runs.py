@@ -50,6 +50,7 @@ class Command(NamedTuple):
     words: Sequence[str]
     environment: Mapping[str, str]
     directory: Path | None = None  # None: ours
+    cue: str = ""  # it starts early, and waits for a file with this name in the stage; "": it does not wait
 
 
 class Stage:
@@ -94,26 +95,48 @@ Launch = Callable[[Stage], AbstractContextManager[Command]]
 """Prepares a run. Either it attaches a new cluster to the stage, or its command does."""
 
 
+class _Prepared(NamedTuple):
+    stage: Stage
+    command: Command
+    family: "_Family | None"  # None: a command without a cue must not start before its fault
+    files: ExitStack
+    processes: ExitStack
+
+
 class Runner:
     """Runs a command again and again. Each run has `limit_s` to reach its fault. `stop` causes InterruptedError."""
 
     def __init__(self, launch: Launch, limit_s: float, stop: threading.Event) -> None:
         self._launch, self._limit_s, self._stop = launch, limit_s, stop
         self._cleaner = ThreadPoolExecutor()
+        self._next: _Prepared | None = None  # a command that waits for its cue; None: there is none
 
     def close(self) -> None:
+        if self._next is not None:
+            with self._next.files:
+                self._next.processes.close()
         self._cleaner.shutdown()
 
-    def run(self, shot: Shot | None, patience_s: float = 0.0) -> Run:
-        """After the fault, the command has `patience_s` for each progress."""
+    def _prepare(self) -> _Prepared:
         stage = Stage(Path(tempfile.mkdtemp(prefix="shake-")))
         with ExitStack() as files, ExitStack() as processes:
             remover = DirectoryRemover(stage.directory, written_by_threads=False)
             files.callback(lambda: remover.remove())  # noqa: PLW0108 - its collection would remove the directory
+            command = processes.enter_context(self._launch(stage))
+            family = processes.enter_context(closing(_Family(command, stage))) if command.cue else None
+            return _Prepared(stage, command, family, files.pop_all(), processes.pop_all())
+
+    def run(self, shot: Shot | None, patience_s: float = 0.0) -> Run:
+        """After the fault, the command has `patience_s` for each progress."""
+        (stage, command, family, files, processes), self._next = self._next or self._prepare(), None
+        with files, processes:
             rules = FaultRules(stage.directory / RULES)
             armed = "" if shot is None else rules.add(shot.rule)
-            command = processes.enter_context(self._launch(stage))
-            family = processes.enter_context(closing(_Family(command, stage.directory / "output")))
+            if family is None:
+                family = processes.enter_context(closing(_Family(command, stage)))
+            else:
+                (stage.directory / command.cue).touch()
+                self._next = self._prepare() if shot else None  # many tests need only their clean run
             requests = self._watch(family, stage, shot, patience_s, partial(rules.remove, armed))
             code, now, result = family.process.poll(), wall_ns() / 1e9, stage.result()
             brokers = max((count for _, count in stage.clusters()), default=0)
@@ -200,8 +223,8 @@ def _move(admin: Admin, topic: str, index: int) -> None:
 class _Family:
     """A command with all processes that it starts: those in its process group, and those that `look` has seen."""
 
-    def __init__(self, command: Command, output: Path) -> None:
-        with output.open("wb") as file:
+    def __init__(self, command: Command, stage: Stage) -> None:
+        with (stage.directory / "output").open("wb") as file:
             self.process = subprocess.Popen(
                 command.words,
                 cwd=command.directory,

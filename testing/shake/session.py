@@ -24,7 +24,7 @@ import pytest
 from ...cluster.cluster import watchers
 from ...cluster.directory.layout import FormattedCluster
 from ..fixtures import _marked, _uses_ours, _wrong_options
-from ..plugin import SHAKE_STAGE
+from ..plugin import SHAKE_CUE, SHAKE_STAGE
 from .engine import Outcome, shake
 from .plan import Options
 from .runs import Command, Stage
@@ -153,7 +153,7 @@ class Shaker:
         words += ["-c", str(config.inipath)] if config.inipath else []  # another one may be closer to the test
         words += [f"--basetemp={directory / 'base'}", target]  # a bare `--cov` would take the next word
         places = {SHAKE_STAGE: str(directory), "TMPDIR": str(directory)}  # also a killed run leaves nothing
-        yield Command(words, {**self._environment, **places}, config.invocation_params.dir)
+        yield Command(words, {**self._environment, **places}, config.invocation_params.dir, SHAKE_CUE)
 
     def _failure(self, last: pytest.TestReport, outcome: Outcome) -> pytest.TestReport:
         """Return the findings as a failure of the test, which every other plugin then reports in its own way."""
