@@ -1,5 +1,6 @@
 """The faults of shake, and the choice of those that fit the requests of a clean run."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -76,6 +77,8 @@ class Options:
         for name in (*self.without, *([] if self.only is None else [self.only.partition(":")[0]])):
             if name not in FAULTS:
                 raise ValueError(f"{name!r} is not a fault, expected one of: {', '.join(FAULTS)}")
+        if self.only is not None and not re.fullmatch(r"[^:]+(:t?[1-9][0-9]{0,8}\.[1-9][0-9]{0,8})?", self.only):
+            raise ValueError(f"{self.only!r} is not an aim, expected for example lost-ack or lost-ack:2.1")
         if not isinstance(self.repeats, bool):
             raise TypeError(f"repeats is {self.repeats!r}, expected True or False")
         as_whole("limit", self.limit, 1, MAX_INT32)
@@ -113,9 +116,7 @@ def plan(requests: Sequence[Request], brokers: int, options: Options) -> list[Sh
             shots += [Shot(fault, each.api, each.position, len(each.requests) // 2) for each in long]
         if options.only is not None:
             # The middle moves with the batches of a run, so a name counts even if this plan lacks it.
-            _, colon, aim = options.only.partition(":")
-            number = aim.partition(".")[2]
-            if colon and number.isdecimal() and int(number) > 0:
+            if number := options.only.partition(".")[2]:
                 shots = [Shot(fault, each.api, each.position, int(number) - 1) for each in fitting]
             shots = [shot for shot in shots if options.only in (shot.name, fault.name)]
         if fault.name not in options.without:

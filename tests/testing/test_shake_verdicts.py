@@ -171,6 +171,12 @@ def test_a_finding_fails_twice_beside_a_clean_run_and_the_summary_tells_the_rest
     assert line.startswith(summary) and not others
 
 
+@pytest.mark.parametrize("aim", ["lost-ack:", "lost-ack:zz", "lost-ack:2", "lost-ack:0.1", "lost-ack:1.1.1"])
+def test_a_mistyped_aim_is_refused(aim):
+    with pytest.raises(ValueError, match="is not an aim"):
+        Options(only=aim)
+
+
 def test_control_characters_of_clients_and_tests_stay_text():
     requests = [replace(each, client_id="a\x1b[2J") for each in TWICE.requests]
     twice = TWICE._replace(requests=requests, complaint="one\rtwo")
