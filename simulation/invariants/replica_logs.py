@@ -90,7 +90,10 @@ class History(msgspec.Struct):
 
 def _is_sound(host: Host, copy: ReplicaLog) -> bool:
     """A broker may also open the files of an empty log that were damaged after it had read them."""
-    found = RecoverLog(copy.directory).run(host.disk)
+    try:
+        found = RecoverLog(copy.directory).run(host.disk)
+    except StorageError:  # a fault refuses reads in this directory
+        return False
     return found.corrupt is None and found.topic_id == copy.partition.topic
 
 
@@ -179,7 +182,7 @@ class ReplicaLogsChecker(Checker):
         """The excuse of a log ends when it is in sync again, but not before the checker has seen what it has lost."""
         state = self.metadata.partitions.get(copy.partition)
         if replica.log is not copy.log or host.life != copy.life:
-            empty = replica.log.end == 0 and self.lossy(copy) and _is_sound(host, copy)
+            empty = replica.log.end == 0 and _is_sound(host, copy)
             self.oracle.lossy.opened(host.name, copy.directory, world.now, empty=empty)
         elif state is not None and not copy.blind and any(self._is_registered(host, number) for number in state.isr):
             self.oracle.lossy.in_sync(host.name, copy.directory)

@@ -28,7 +28,6 @@ from barnabas.actors.metadata.records import VotersChanged
 from barnabas.actors.metadata.snapshot import write_snapshot
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
-from barnabas.simulation.invariants.replica_logs import _is_sound
 from barnabas.simulation.invariants.snapshots import SnapshotsChecker
 from barnabas.simulation.invariants.trial_restarts import TrialRestartsChecker
 from barnabas.simulation.log_mirror import Line
@@ -639,13 +638,20 @@ def test_only_an_unfinished_copy_of_a_compacted_log_may_begin_again_when_it_is_o
         calm.sim.copies.handled(calm.world, calm.follower)
 
 
-def test_an_empty_log_that_is_opened_with_its_damaged_files_has_replaced_nothing() -> None:
+@pytest.mark.parametrize("files", ["sound", "damaged", "unreadable"])
+def test_an_empty_log_replaces_a_damaged_one_only_with_sound_files(files: str) -> None:
     """Found by seed 103190321750664: a bit of the topic id flipped after the broker had read it."""
     calm = Calm()
-    copy, disk = calm.copy(calm.follower), cast(MemoryDisk, calm.follower.disk)
-    assert _is_sound(calm.follower, copy)
-    disk.corrupt(f"{copy.directory}/partition.metadata", 30, 7)
-    assert not _is_sound(calm.follower, copy)
+    host, lossy = calm.follower, calm.sim.oracle.lossy
+    copy, replica, disk = calm.copy(host), calm.replica(host), cast(MemoryDisk, host.disk)
+    lossy.add(host.name, copy.directory)
+    replica.log = Log.open(MemoryDisk(Random(1)), copy.directory, bytes(16), LogSettings(), None)
+    if files == "damaged":
+        disk.corrupt(f"{copy.directory}/partition.metadata", 30, 7)
+    elif files == "unreadable":
+        disk.refuse("read", copy.directory)
+    calm.sim.copies._follow_repair(calm.world, host, copy, replica)
+    assert lossy.is_damaged(host.name, copy.directory) == (files != "sound")
 
 
 def test_trials_pass_on_a_sound_disk_and_leave_it_as_it_is_and_each_loses_other_writes(monkeypatch) -> None:
