@@ -5,7 +5,8 @@ from msgspec.structs import replace
 
 from barnabas.actors.clients.commands import AlterCluster, SendRecords, Why
 from barnabas.actors.clients.producer import ProducerActor
-from barnabas.actors.messages.brokers import Register
+from barnabas.actors.errors import ErrorCode
+from barnabas.actors.messages.brokers import Register, Registered
 from barnabas.simulation.world import NullObserver, Perfect
 from barnabas.storage.records.batch import Record
 from support.worlds.cluster_world import Cluster
@@ -89,6 +90,31 @@ def register_late(cluster, **changes):
 def test_a_late_registration_of_a_dead_process_replaces_nobody(cluster, changes):
     """Found by seed 593607320048914: the only eligible replica lost its place, and its partitions got no leader."""
     assert not register_late(cluster, **changes)
+
+
+@pytest.mark.parametrize("older", [False, True])
+def test_a_broker_with_an_empty_or_older_disk_registers_at_once_after_one_more_refusal(cluster, older):
+    world, name, answers = cluster.world, cluster.outsider, []
+    disk = cluster.disk(name)
+    backup = disk.snapshot()
+
+    class Tap(NullObserver):
+        def sent(self, world, source, to, envelope):
+            if isinstance(envelope.body, Registered) and envelope.body.broker_epoch >= 0:
+                answers.append((world.now, envelope.body.error))
+
+    for _ in range(2):
+        world.crash(name)
+        world.start(name)
+        cluster.run(500)
+    world.power_loss(name)
+    disk.restore(backup) if older else disk.wipe()
+    world.observers.append(Tap())
+    world.start(name)
+    cluster.until(lambda: cluster.broker(name).broker_epoch >= 0 and cluster.whole(), 10_000)
+    (refused_at, first), (registered_at, last) = answers[0], answers[-1]
+    assert (first, last) == (ErrorCode.STALE_BROKER_EPOCH, ErrorCode.NONE)
+    assert registered_at - refused_at < 50_000  # the timer would take 100 ms
 
 
 def test_a_broker_ends_when_a_late_registration_of_release_0_3_replaces_it(cluster):

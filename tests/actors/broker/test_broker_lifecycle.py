@@ -100,6 +100,18 @@ def test_but_not_twice_in_a_row() -> None:
     assert life.asked() == []
 
 
+def test_an_epoch_in_a_refusal_is_repeated_at_once_but_not_for_a_copy_of_the_refusal() -> None:
+    life = Life().register()
+    life.asked()
+    for epoch, leader, repeated in ((5, 1, [5]), (5, 1, []), (9, 99, [9])):  # the broker knows no controller 99
+        life.member.on_registered(
+            Registered(life.ctx.incarnation, ErrorCode.STALE_BROKER_EPOCH, epoch, leader), life.ctx
+        )
+        assert [message.replaces for message in life.ctx.drain(Register)] == repeated
+    life.member.on_register_timer(life.ctx)
+    assert [message.replaces for message in life.ctx.drain(Register)] == [9]
+
+
 def test_the_broadcast_tells_whom_to_ask() -> None:
     life = Life().register()
     life.asked()
