@@ -11,6 +11,8 @@ check notices a bug that ends in such an event. These faults explain one:
 
 from __future__ import annotations
 
+import re
+
 from ..actors.events.broker import (
     BadRecords,
     CompactionFailed,
@@ -47,7 +49,9 @@ class InternalFailuresChecker(Checker):
             case LogDamaged() | LogQuarantined():
                 explained = lossy.covers(host.name, event.partition)
             case CompactionFailed() | ReplicaOffline() | CoordinatorFailed():
-                explained = lossy.covers(host.name, event.partition) or self._hindered(world, host, event.partition)
+                named = re.match(r"\w+ ([^/: ]+)", event.cause)  # the event names a deleted topic by its id
+                places = (event.partition, named[1]) if named else (event.partition,)
+                explained = any(lossy.covers(host.name, each) or self._hindered(world, host, each) for each in places)
             case BadRecords():
                 explained = lossy.covers(f"b{event.leader}", event.partition) or self._hindered(world, host)
             case DirectoryNotRemoved():

@@ -16,13 +16,14 @@ DURABLE  After a power failure, a replica still has all records that it reported
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import cast
 
 import msgspec
 
 from ...actors.messages.envelope import Partition
 from ...storage.disk.interface import StorageError
 from ...storage.log.leader_epochs import EpochEntry
-from ...storage.log.log import CorruptLog
+from ...storage.log.log import CorruptLog, Log
 from ...storage.log.recovery import RecoverLog
 from ..log_mirror import Line, LogMirror, LogView
 from ..oracle import Checker
@@ -86,6 +87,13 @@ class History(msgspec.Struct):
             return 0, 0
         end = next(reversed(self.ends))
         return end, self.ends[end]
+
+
+def _was_being_cut(copy: ReplicaLog, old: Log) -> bool:
+    """Whether a process died in a truncation. It had already lowered the offset that it reports as flushed, or, if that
+    was still low after a start, had begun to remove segments.
+    """
+    return old.recovery_point < copy.claimed or any(last.end < copy.mirror.end for last in old.segments[-1:])
 
 
 def _is_sound(host: Host, copy: ReplicaLog) -> bool:
@@ -230,8 +238,7 @@ class ReplicaLogsChecker(Checker):
     def _look(self, host: Host, copy: ReplicaLog, replica: ReplicaView, leading: LeadingView | None) -> None:
         log, history = replica.log, self.history(copy.partition)
         copy.fresh = log is not copy.log or host.life != copy.life
-        if copy.fresh and copy.log is not None and copy.log.recovery_point < copy.claimed:
-            # The process died while it truncated its log. It had already lowered the offset that it reports as flushed.
+        if copy.fresh and copy.log is not None and _was_being_cut(copy, cast("Log", copy.log)):
             copy.durable = min(copy.durable, copy.log.recovery_point)
         if copy.fresh and log.resetting and log.purged > copy.durable:
             copy.durable = 0  # in one input, the broker has opened an unfinished copy and begun it again (`tombstones`)

@@ -117,6 +117,11 @@ def test_only_damage_to_snapshots_explains_a_skipped_one() -> None:
             UnusableFiles("b1", "t-1", "rename", 5),
             UnusableFiles("b1", "t-0", "rename", 5),
         ),
+        (
+            events.ReplicaOffline(1, "IdOfTheDeletedTopic-0", cause="rename t-0: it is refused"),
+            UnusableFiles("b1", "t-1", "rename", 5),
+            UnusableFiles("b1", "t-0", "rename", 5),
+        ),
     ],
 )
 def test_a_failing_disk_explains_failures_only_at_its_place_and_time(

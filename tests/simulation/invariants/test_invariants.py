@@ -609,14 +609,17 @@ def test_a_copy_is_forgotten_when_it_goes_also_if_the_news_of_that_came_before()
     assert (calm.follower.name, calm.partition) not in calm.sim.copies.copies
 
 
-def test_who_dies_while_it_cuts_its_log_has_taken_back_before_what_it_called_durable() -> None:
+@pytest.mark.parametrize("just_started", [False, True])
+def test_who_dies_while_it_cuts_its_log_has_taken_back_before_what_it_called_durable(just_started) -> None:
     """Found by seed 10141: the truncation was correct and the recovery point low enough, but the checker did not see
-    the end of that step.
+    the end of that step. In seed 191692786680422 the process had not yet called anything durable itself.
     """
     calm = Calm()
     log, copy = calm.replica(calm.follower).log, calm.copy(calm.follower)
     calm.world.run_until(calm.world.now + 1_000_000)
     assert copy.durable == log.recovery_point > 5
+    if just_started:
+        copy.claimed = 0
     log.truncate_to(5)
     calm.world.crash(calm.follower.name)
     calm.follower.disk.replace("recovery-point-offset-checkpoint", b"0\n0\n")
