@@ -9,8 +9,8 @@ earlier process has ended, and replaces it at once. A registration with another 
 of the earlier process has ended. The controller refuses a delayed registration of an earlier process; it recognises it
 by its incarnation, or by the number of starts that the directory counts. If a directory returns with a smaller count,
 it is an older copy: it may join after the session has ended, and proves nothing about its logs. A late request
-of a dead process looks the same, and would take the broker out of every ELR. So a process with an older or another
-directory must first repeat the epoch that it replaces, which a process that ended before cannot know.
+of a dead process may look like any of these starts. So each new process must first repeat the epoch that it replaces,
+which a process that ended before cannot know.
 
 Fencing is cheap and reversible. Safety depends on epochs and never on the time of fencing. The controller fences a
 broker when its session ends. (Heartbeats of a broker that receives no answers do not renew the session: see
@@ -122,7 +122,7 @@ class Registrations:
         if older and known is not None and self._sessions.alive(known.id, known.incarnation, ctx.now):
             reason = f"A later start of broker {message.broker} has registered already."
             return self._refused(message, ErrorCode.DUPLICATE_BROKER_REGISTRATION, reason)
-        if known is not None and (older or not same_directory) and message.replaces not in (None, known.epoch):
+        if known is not None and message.replaces not in (None, known.epoch):
             return self._refused(message, ErrorCode.STALE_BROKER_EPOCH, "", known.epoch)
         restart = Restart(
             same_directory=same_directory and not older,

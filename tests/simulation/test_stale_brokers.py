@@ -86,7 +86,7 @@ def register_late(cluster, **changes):
     return brokers[number].epoch != epoch
 
 
-@pytest.mark.parametrize("changes", [{}, {"directory_id": "of a disk that was replaced"}])
+@pytest.mark.parametrize("changes", [{}, {"directory_id": "of a disk that was replaced"}, {"life": 99}])
 def test_a_late_registration_of_a_dead_process_replaces_nobody(cluster, changes):
     """Found by seed 593607320048914: the only eligible replica lost its place, and its partitions got no leader."""
     assert not register_late(cluster, **changes)
