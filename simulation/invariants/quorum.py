@@ -23,6 +23,7 @@ import msgspec
 from ...actors.messages.envelope import METADATA, Envelope
 from ...actors.messages.quorum import BeginEpoch, Vote, Voted
 from ...actors.messages.replication import Fetch, Fetched
+from ...actors.metadata.snapshot import bases
 from ...actors.quorum.state import QuorumState
 from ..log_mirror import LogMirror
 from ..oracle import Checker
@@ -46,6 +47,13 @@ class _Seen(msgspec.Struct):
     raft: RaftView | None = None  # of the last process
     led: int = -1  # the last epoch that the current process led
     persisted: QuorumState = QuorumState()  # the flushed state, as last read from the disk
+
+
+def _loading_to(host: Host, raft: RaftView) -> int:
+    """Return the end of the snapshot that is about to replace the log, or 0. The last process may have removed a part
+    of the log, and this one takes no part in the quorum until it has removed the rest.
+    """
+    return max(bases(host.disk), default=0) if raft.loading else 0
 
 
 class QuorumChecker(Checker):
@@ -162,7 +170,7 @@ class QuorumChecker(Checker):
             self.premise("DURABLE")
         if change.cut is not None:
             if first_look:
-                if change.cut < seen.durable:
+                if max(change.cut, _loading_to(host, raft)) < seen.durable:
                     what = f"{host.name} had {seen.durable} durable, and came back with its log cut to {change.cut}"
                     self.violated("DURABLE", what)
             else:

@@ -25,7 +25,7 @@ from barnabas.actors.messages.produce import Produced, ProducedBatch
 from barnabas.actors.messages.quorum import Vote, Voted
 from barnabas.actors.metadata.codec import encode_records
 from barnabas.actors.metadata.records import VotersChanged
-from barnabas.actors.metadata.snapshot import write_snapshot
+from barnabas.actors.metadata.snapshot import path_of, write_snapshot
 from barnabas.simulation.invariants.check_quorum import CheckQuorumChecker
 from barnabas.simulation.invariants.clients import _Request
 from barnabas.simulation.invariants.snapshots import SnapshotsChecker
@@ -655,6 +655,21 @@ def test_an_empty_log_replaces_a_damaged_one_only_with_sound_files(files: str) -
         disk.refuse("read", copy.directory)
     calm.sim.copies._follow_repair(calm.world, host, copy, replica)
     assert lossy.is_damaged(host.name, copy.directory) == (files != "sound")
+
+
+@pytest.mark.parametrize(("loading", "beyond"), [(True, 50), (True, 49), (False, 50)])
+def test_only_a_snapshot_that_is_being_loaded_replaces_durable_metadata(loading, beyond, monkeypatch) -> None:
+    """Found by seed 627739259831780: the power failed while a controller removed its log."""
+    calm = Calm()
+    raft, seen = raft_of(calm.standby), calm.sim.quorum.seen[calm.standby.name]
+    end = seen.mirror.end
+    seen.mirror.lines.append(Line(end, end + 50, 0, 1, 1))
+    seen.mirror._bases.append(end)
+    seen.durable, seen.mirror.end, seen.log = end + 50, end + 50, None
+    calm.standby.disk.replace(path_of(end + beyond, 1), b"")
+    monkeypatch.setattr(type(raft), "loading", loading)
+    with nullcontext() if loading and beyond == 50 else pytest.raises(Violation, match="DURABLE"):
+        calm.sim.quorum._log(calm.standby, raft, raft.log, seen)
 
 
 def test_trials_pass_on_a_sound_disk_and_leave_it_as_it_is_and_each_loses_other_writes(monkeypatch) -> None:
