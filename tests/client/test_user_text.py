@@ -71,7 +71,7 @@ OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
     *("cli/security/users", "cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
     *("cluster/container/container_data", "cluster/launch/start_topics", "cluster/launch/first_user"),
-    *("testing/container", "client/user_text"),
+    *("testing/container", "testing/shake/runs", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),
     *("simulation/scenarios/", "cli/chaos/pipeline"),

@@ -1,5 +1,6 @@
 """ACLs decide what a Kafka client may do and see. `test_kafka_conformance` compares the refusals with Kafka's."""
 
+import re
 import runpy
 from pathlib import Path
 
@@ -83,7 +84,7 @@ def test_a_client_without_acls_changes_nothing_and_learns_no_name(cluster):
 
         def answer(topic, group, api=api, version=version, **values):
             request = cluster.request(api, topic, group, **values)
-            text = repr(client.ask(request, version))
+            text = re.sub(r"<memory at \w+>", "<memory>", repr(client.ask(request, version)))
             assert not [name for name in secrets if repr(name) in text and repr(name) not in repr(request)], text
             return text.replace(topic, "TOPIC").replace(group, "GROUP")
 
