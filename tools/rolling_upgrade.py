@@ -212,9 +212,19 @@ def replace_node(nodes: Nodes, admin: Admin, node: int, release: str) -> None:
 
 
 def members(admin: Admin) -> dict[str, list[tuple[str, int]]]:
-    """Return the members of the stable groups with their epochs. A rebalance raises the epochs."""
-    stable = [admin.describe_group(listing.group) for listing in admin.list_groups(states=["Stable"])]
-    return {one.group: sorted((member.member, member.epoch) for member in one.members) for one in stable}
+    """Wait until both groups are stable, and return their members with the epochs, which a rebalance raises."""
+    found: dict[str, list[tuple[str, int]]] = {}
+
+    def complete() -> bool:
+        found.clear()
+        for listing in admin.list_groups(states=["Stable"]):
+            group = admin.describe_group(listing.group)
+            if group.state == "Stable":
+                found[group.group] = sorted((each.member, each.epoch) for each in group.members if each.assigned)
+        return [len(each) for each in found.values()] == [2, 2]
+
+    wait_until(complete, "both groups have two members with partitions")
+    return found
 
 
 def check_mixed(nodes: Nodes, admin: Admin) -> None:
@@ -240,7 +250,6 @@ def upgrade(nodes: Nodes, stack: ExitStack) -> None:
     words = [__file__, "--load", nodes.bootstrap, nodes.kafka]
     load = stack.enter_context(nodes.python("old", *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
     stack.callback(load.kill)
-    wait_until(lambda: [len(found) for found in members(admin).values()] == [2, 2], "both groups have two members")
     before = members(admin)
     for release in ("new", "old", "new"):
         for node in NODES:
