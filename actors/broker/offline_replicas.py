@@ -68,6 +68,7 @@ class OfflineReplicas:
         self._leave = leave
         self._changed = changed
         self._offline: dict[Partition, _Offline] = {}
+        self._back: dict[Partition, None] = {}  # open again, but offline in the metadata
 
     def __len__(self) -> int:
         return len(self._offline)
@@ -107,11 +108,14 @@ class OfflineReplicas:
 
     def report(self, partition: Partition, ctx: Context) -> None:
         """Tell the active controller whether this replica can be used, if the metadata does not show it yet."""
+        self._back.pop(partition, None)
         state = self._metadata.image.partitions.get(partition)
         if state is None or self._broker not in state.replicas:
             return
         offline = self._offline.get(partition)
         if (self._broker in state.offline) != (offline is not None):
+            if offline is None:
+                self._back[partition] = None
             cause = "" if offline is None else offline.cause
             epoch = self._lifecycle.broker_epoch
             message = AlterReplicaState(self._broker, epoch, partition, offline is not None, cause)
@@ -125,6 +129,8 @@ class OfflineReplicas:
         """Repeat reports that the metadata does not show yet, and read logs again if there is room. The broker calls
         this once a second.
         """
+        for partition in list(self._back):
+            self.report(partition, ctx)
         room = any(offline.passes for offline in self._offline.values()) and room_for_records(ctx.disk) > 0
         for partition, offline in self._offline.items():
             self.report(partition, ctx)

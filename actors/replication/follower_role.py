@@ -34,7 +34,8 @@ class FollowerRole:
             lower  # lowers the durable recovery point; returns None if it is already low enough
         )
         # A truncation that waits for the recovery point: (generation, offset, whether to start a new log).
-        self.truncating: tuple[Generation, int, bool] | None = None
+        # The last number is the lowered recovery point, above which no checkpoint may go meanwhile.
+        self.truncating: tuple[Generation, int, bool, int] | None = None
         self._purged = -1  # the leader's `purged` offset for a new log
         self._producers: ProducerStates | None = None  # the leader's producer states for a new log
         self.truncated = 0  # the number of records removed by the last truncation, for events
@@ -95,7 +96,7 @@ class FollowerRole:
         if generation is None:
             self._cut(offset, reset=reset)
         else:
-            self.truncating = (generation, offset, reset)
+            self.truncating = (generation, offset, reset, point)
 
     def append_fetched(self, answer: FetchedPartition) -> int:
         """Append the records of an answer, and take its high watermark. Return the number of appended bytes.
@@ -122,7 +123,7 @@ class FollowerRole:
         """Handle a completed flush. Return True if a pending truncation was made, so that fetching can continue."""
         if self.truncating is None or self.truncating[0] > generation:
             return False
-        _, offset, reset = self.truncating
+        _, offset, reset, _ = self.truncating
         self.truncating = None
         self._cut(offset, reset=reset)
         return True

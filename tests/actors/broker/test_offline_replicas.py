@@ -15,7 +15,9 @@ from barnabas.actors.broker.writes import RESERVE_BYTES
 from barnabas.actors.clients.commands import AlterCluster, RemoveRecords, SendRecords
 from barnabas.actors.events.broker import DiskFilled, DiskHasRoom, ReplicaOffline, ReplicaOnline
 from barnabas.actors.messages.admin import DeleteTopic
+from barnabas.actors.messages.brokers import AlterReplicaState
 from barnabas.actors.replication.replica import Replica
+from barnabas.storage.checkpoint import RECOVERY_POINTS, read_offsets
 from barnabas.storage.disk.interface import DiskFull
 from barnabas.storage.disk.memory import Refusable
 from barnabas.storage.records.batch import Record
@@ -264,8 +266,20 @@ def test_a_failed_write_ends_the_node() -> None:
     assert cluster.offline() == []
 
 
-def test_a_replica_that_found_no_room_is_opened_again_when_there_is_some() -> None:
+@pytest.mark.parametrize("report_is_lost", [False, True])
+def test_a_replica_that_found_no_room_is_opened_again_when_there_is_some(report_is_lost, monkeypatch) -> None:
+    """Seed 199898273704304 lost the report, and the replica stayed offline in the metadata."""
     cluster = Pair().begin()
+    controllers = cluster.broker("b1").offline_replicas._controllers
+    tell, losses = controllers.tell_active, []
+
+    def lossy(message, ctx):
+        if report_is_lost and isinstance(message, AlterReplicaState) and not message.offline:
+            losses.append(message)
+        else:
+            tell(message, ctx)
+
+    monkeypatch.setattr(controllers, "tell_active", lossy)
     cluster.disk("b1").refuse("replace", "late-0", DiskFull)
     cluster.make("late")
     cluster.until(lambda: (1, "late-0") in cluster.offline())
@@ -273,6 +287,9 @@ def test_a_replica_that_found_no_room_is_opened_again_when_there_is_some() -> No
     cluster.disk("b1").heal_refusals()
     cluster.until(lambda: cluster.of("b1", "late") is not None)
     assert cluster.told(ReplicaOnline)
+    cluster.run(1_000)
+    assert bool(losses) == report_is_lost
+    monkeypatch.undo()
 
     def in_sync() -> set[int]:
         broker = cluster.broker("b2")
@@ -280,6 +297,19 @@ def test_a_replica_that_found_no_room_is_opened_again_when_there_is_some() -> No
         return {b for state in broker.image.partitions.values() if not state.offline for b in state.isr}
 
     cluster.until(lambda: in_sync() == {1, 2, 3})
+    cluster.until(lambda: not any(state.offline for state in cluster.broker("b2").image.partitions.values()))
+
+
+def test_no_checkpoint_raises_the_recovery_point_of_a_log_that_waits_for_its_reset() -> None:
+    """Seed 356248725601022: after a power failure in the reset, the log would have looked damaged."""
+    cluster = Pair().begin()
+    name = next(name for name in NODES if name != cluster.leader())
+    replica, logs, disk = cluster.of(name), cluster.broker(name).replica_manager, cluster.disk(name)
+    cluster.run(2_000)
+    assert read_offsets(disk, RECOVERY_POINTS).offsets["orders", 0] > 0
+    replica.following.reset(replica.log.end + 10)
+    logs.checkpoint_some(disk)
+    assert replica.following.truncating and read_offsets(disk, RECOVERY_POINTS).offsets["orders", 0] == 0
 
 
 def test_a_broker_tells_when_its_disk_is_full_and_when_there_is_room_again() -> None:
