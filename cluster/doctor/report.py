@@ -26,7 +26,7 @@ class Evidence(msgspec.Struct, frozen=True):
 
 
 class Finding(msgspec.Struct):
-    """What one rule has found about one client. `seen` and `requests` describe the first of `count` cases."""
+    """The cases of one rule for one client. `seen` and `requests` describe the first of `count` cases."""
 
     rule: str
     certain: bool  # False: it is a hint

@@ -33,7 +33,7 @@ _FINAL = (  # producers do not repeat a batch after these errors
 
 
 class Symptom(NamedTuple):
-    """What a client did. The first request is one of this client. `text` quotes names from clients with `repr`."""
+    """A risky act of the client that sent the first request. `text` quotes names from clients with `repr`."""
 
     requests: Sequence[Request]
     text: str

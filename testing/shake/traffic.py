@@ -29,7 +29,7 @@ class Stream:
 
 
 class Work(NamedTuple):
-    """What the application has done. Transactions count when they commit."""
+    """The application's writes and commits. Transactions count when they commit."""
 
     written: int  # records
     committed: int  # the sum of its groups' offsets

@@ -43,7 +43,7 @@ class Run(NamedTuple):
 
 
 class Verdict(NamedTuple):
-    """What a run shows. `what` tells what the application did, or why nothing can be said."""
+    """The result of a run. `what` describes the application's behaviour, or the reason for an unclear result."""
 
     kind: Kind
     what: str = ""

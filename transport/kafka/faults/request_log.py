@@ -20,7 +20,7 @@ LIMIT_BYTES = 16 << 20  # per file, so that a long test does not fill the disk
 
 
 class Result(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What an answer says about one partition."""
+    """The part of an answer for one partition."""
 
     topic: str
     partition: int

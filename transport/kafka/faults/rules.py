@@ -24,7 +24,7 @@ When = Literal["received", "handled", "answered"]
 
 
 class FaultRule(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What happens to which requests. A filter that is None lets every request match."""
+    """A fault, and the requests that get it. A filter that is None lets every request match."""
 
     action: Literal["error", "disconnect", "delay"]
     api: str

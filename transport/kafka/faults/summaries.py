@@ -1,4 +1,4 @@
-"""What the request log keeps of answers and of records."""
+"""Summarises answers and records for the request log."""
 
 from collections.abc import Iterator
 from contextlib import suppress
