@@ -521,7 +521,7 @@ class Replicas:
         key, log, following = _key(replica), replica.log, replica.following
         point = log.recovery_point
         if following is not None and following.truncating is not None:
-            point = min(point, following.truncating[3])
+            point = min(point, following.truncating.recovery_point)
         self._collected.points[key] = point
         self._collected.watermarks[key] = replica.hw
         self._collected.starts[key] = log.start

@@ -665,7 +665,7 @@ class Raft:
         if part.diverging is not None:
             assert self.log is not None
             following.diverged(*part.diverging)
-            cut = following.truncating[1] if following.truncating is not None else self.log.end
+            cut = following.truncating.offset if following.truncating is not None else self.log.end
             assert cut >= self.hw, f"the leader wants a cut to {cut} below the high watermark {self.hw} (R8)"
             self._truncated(ctx)
         else:

@@ -11,12 +11,22 @@ appends records.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from ...storage.disk.interface import Generation
 from ...storage.log.log import Log
 from ...storage.log.producer_state import ProducerStates
 from ..messages.envelope import Partition
 from ..messages.replication import FetchedPartition, FetchPartition
+
+
+class Truncation(NamedTuple):
+    """A truncation that waits until the lowered recovery point is durable."""
+
+    generation: Generation
+    offset: int
+    reset: bool  # a new log starts at the offset
+    recovery_point: int  # no checkpoint may go above it meanwhile
 
 
 class FollowerRole:
@@ -33,9 +43,7 @@ class FollowerRole:
         self._lower_recovery_point = (
             lower  # lowers the durable recovery point; returns None if it is already low enough
         )
-        # A truncation that waits for the recovery point: (generation, offset, whether to start a new log).
-        # The last number is the lowered recovery point, above which no checkpoint may go meanwhile.
-        self.truncating: tuple[Generation, int, bool, int] | None = None
+        self.truncating: Truncation | None = None  # None: none waits
         self._purged = -1  # the leader's `purged` offset for a new log
         self._producers: ProducerStates | None = None  # the leader's producer states for a new log
         self.truncated = 0  # the number of records removed by the last truncation, for events
@@ -96,7 +104,7 @@ class FollowerRole:
         if generation is None:
             self._cut(offset, reset=reset)
         else:
-            self.truncating = (generation, offset, reset, point)
+            self.truncating = Truncation(generation, offset, reset, point)
 
     def append_fetched(self, answer: FetchedPartition) -> int:
         """Append the records of an answer, and take its high watermark. Return the number of appended bytes.
@@ -121,9 +129,9 @@ class FollowerRole:
 
     def synced(self, generation: Generation) -> bool:
         """Handle a completed flush. Return True if a pending truncation was made, so that fetching can continue."""
-        if self.truncating is None or self.truncating[0] > generation:
+        if self.truncating is None or self.truncating.generation > generation:
             return False
-        _, offset, reset, _ = self.truncating
+        offset, reset = self.truncating.offset, self.truncating.reset
         self.truncating = None
         self._cut(offset, reset=reset)
         return True

@@ -26,7 +26,7 @@ from ...transport.kafka.faults.request_log import Request, clear_requests, read_
 from ...transport.kafka.faults.rules import FaultRule, FaultRules, When
 from ...transport.kafka.supported_apis import SERVED
 from ..directory.layout import FormattedCluster, known_node
-from .disk_and_clock import REQUESTS, RULES, control_directory
+from .disk_and_clock import RULES, control_directory, request_directory
 
 MAX_DELAY_S = 86_400  # longer than any test
 
@@ -146,7 +146,7 @@ class Requests:
 
     def __init__(self, formatted: FormattedCluster) -> None:
         self._formatted = formatted
-        self._directory = control_directory(formatted) / REQUESTS
+        self._directory = request_directory(formatted)
 
     def __call__(self, api: str | None = None, **filters: Unpack[Filters]) -> list[Request]:
         """Return the requests that pass the filters, the oldest first."""
