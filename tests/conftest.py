@@ -135,6 +135,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         fixtures = [found[-1] for found in item._fixtureinfo.name2fixturedefs.values()]
         if item.get_closest_marker("long"):
             assert _may_have_long_tests(item.path), f"`-m long` would not find {item.nodeid}"
-        quick = not (item.get_closest_marker("long") or item.get_closest_marker("search"))
+        quick = not any(map(item.get_closest_marker, ("long", "heavy", "search")))
         if quick or any(fixture.baseid and fixture.scope not in ("function", "session") for fixture in fixtures):
             item.add_marker(pytest.mark.xdist_group(item.path.name))

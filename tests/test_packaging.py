@@ -105,11 +105,13 @@ def test_the_public_names_are_listed_and_others_are_refused() -> None:
         _ = barnabas.Zookeeper
 
 
+@pytest.mark.long
 def test_every_file_opens_with_a_sentence() -> None:
     silent = [path.relative_to(ROOT).as_posix() for path in sources() if not parsed(path)[0]]
     assert silent == []
 
 
+@pytest.mark.long
 def test_inside_the_package_imports_are_relative() -> None:
     wrong = [
         f"{path.relative_to(ROOT)}:{node.lineno}"
@@ -121,6 +123,7 @@ def test_inside_the_package_imports_are_relative() -> None:
     assert wrong == []
 
 
+@pytest.mark.long
 def test_actors_know_time_chance_and_disk_only_through_their_context() -> None:
     banned = {"asyncio", "threading", "time", "os", "datetime", "uuid", "zmq"}
     wrong = [

@@ -8,7 +8,7 @@ from barnabas.bench import kafka_clients
 from barnabas.cli import main
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_each_figure_has_a_value_for_the_open_and_the_secure_cluster(monkeypatch, capsys):
     monkeypatch.setattr(kafka_clients, "WARM_UP_S", 0.05)
     assert main.main(["bench", "secure", "--rounds", "1", "--seconds", "0.05", "--json"]) == 0

@@ -11,7 +11,7 @@ from barnabas.cli import main
 from barnabas.storage.records import compiled
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_without_java_barnabas_is_measured_alone(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert main.main(["bench", "versus", "--rounds", "1", "--seconds", "0.05", "--json"]) == 0

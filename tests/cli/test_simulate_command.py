@@ -14,7 +14,7 @@ from barnabas.simulation.run import Options, simulate
 from barnabas.simulation.schedule import Schedule
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_the_figures_of_many_seeds(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["simulate", "--seeds", "2", "--seconds", "6", "--jobs", "1", "--json"]) == 0
     figures = json.loads(capsys.readouterr().out)

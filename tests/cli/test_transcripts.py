@@ -62,6 +62,7 @@ def commands_in(line: str) -> list[str]:
     return re.findall(r"barnabas(?= )(?:[^|<>&;']|'[^']*')+", line)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_a_refusal_has_the_words_that_were_recorded(
     path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

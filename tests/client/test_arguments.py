@@ -201,6 +201,7 @@ def long_for_asyncio(kind, method):
     return pytest.param(kind, method, marks=[pytest.mark.long] if kind.__name__.startswith("Async") else [])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "method"), [long_for_asyncio(k, name) for k in CLIENTS for name in methods(k)])
 def test_a_client_works_after_any_odd_argument(cluster, kind, method):
     async def opened():

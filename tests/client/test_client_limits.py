@@ -30,7 +30,7 @@ def test_a_text_is_measured_in_bytes(first):
         as_text("group", text + "x")
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 @at_limit("user_text.MAX_LINE_BYTES", memory_mib=2048)
 def test_the_longest_line_is_read():
     pieces = [b"x" * (1 << 20)] * (MAX_LINE_BYTES >> 20)

@@ -122,7 +122,7 @@ for _ in range(2):  # closed clients give their descriptors back
 
 
 @pytest.mark.parametrize(("hard", "expected"), [(256, range(20, 30)), (2048, [30])])
-@pytest.mark.long
+@pytest.mark.heavy
 def test_twenty_clients_work_with_256_descriptors_and_too_many_get_an_error(cluster, house, hard, expected) -> None:
     cluster.create_topic(topic := f"many-{hard}", partitions=3)
     program = house.python(MANY_CLIENTS.format(hard=hard, bootstrap=cluster.bootstrap, topic=topic))

@@ -31,7 +31,7 @@ def restart_without_its_file(cluster):
     cluster.restart(node.id)
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_eight_clients_register_while_the_registry_and_the_leader_of_its_topic_are_killed():
     given, progress, failed = {}, threading.Semaphore(0), []
 

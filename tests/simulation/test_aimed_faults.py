@@ -14,6 +14,7 @@ def test_ten_seeds_in_a_row_have_each_profile_and_five_full_runs():
     assert sorted(map(profile_of, range(4711, 4721))) == sorted([*PROFILES, *[""] * 5])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("profile", PROFILES)
 def test_a_fault_follows_each_site_that_is_aimed_at(profile):
     assert parser().parse_args(["simulate", "--profile", profile]).profile == profile

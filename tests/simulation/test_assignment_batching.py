@@ -18,7 +18,7 @@ WAITS = {"members": 5, "static": 0.3, "silent": 0.3, "churn_us": 700_000, "small
     ("seed", "assignor"),
     [(1, "uniform"), (2, "leader"), (3, "range")],
 )
-@pytest.mark.long
+@pytest.mark.heavy
 def test_a_group_may_wait_for_its_next_assignment(seed: int, assignor: str) -> None:
     figures = {"groups": {**WAITS, "interval_per_member_ms": 150, "assignor": assignor, "max_members": 1_000}}
     report = simulate(seed, 15, Options(shape=LIGHT, workloads=("groups",), figures=figures))

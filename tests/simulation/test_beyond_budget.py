@@ -32,7 +32,7 @@ def test_a_cluster_whose_disks_are_all_spoilt_fails_loudly(seed: int, monkeypatc
 
 
 @pytest.mark.parametrize("others", [(), ("expiring",)])  # the second case has a host that never starts
-@pytest.mark.long
+@pytest.mark.heavy
 def test_records_that_are_gone_without_a_word_are_noticed(others: tuple[str, ...]) -> None:
     shape = Shape(topics=1, partitions=1, producers=1, consumers=1, produce_every_ms=100)
     run = Simulation(1, Options(shape=shape, faults=False, workloads=others))

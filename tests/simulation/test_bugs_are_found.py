@@ -52,7 +52,7 @@ def test_long_turns_and_restarts_without_writes_show_a_follower_that_is_stuck() 
     assert simulate(found.seed, SECONDS, HUNTING).ok
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_a_seed_is_run_only_for_bugs_whose_code_it_reaches() -> None:
     """This seed has no groups, so it does not execute the code of coordinators."""
     swept = sweep(3, [*EASY, "unbounded-group", "no-sync-timer"])

@@ -30,6 +30,7 @@ def changes(cluster: Cluster) -> list[str]:
     return [f"{each.sentence()}: {each.cause}" for each in cluster.events if type(each).__name__.startswith(kinds)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("seed", "longest_wait_ms"), [(1, 600), (2, 1500), (3, 2000)])
 def test_late_timers_change_no_controller_no_leader_and_no_isr(seed, longest_wait_ms):
     cluster = Cluster(seed).begin()

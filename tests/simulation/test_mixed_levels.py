@@ -17,7 +17,7 @@ def test_a_message_that_its_receiver_does_not_know_is_found() -> None:
         stage.forge("b1", "b2", RaiseLevel(1, Incarnation(1), 2))
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_clusters_are_upgraded_under_random_faults() -> None:
     operators = []
     for seed in range(3, 7):

@@ -54,7 +54,7 @@ def _all_lose_power(seed: int, *, flusher: bool) -> Report:
     return measured(stage, body)
 
 
-@pytest.mark.parametrize("seed", seeds(1, 2))
+@pytest.mark.parametrize("seed", seeds(1, 2, long=True))
 def test_a_loss_of_power_of_all_loses_nothing(seed: int) -> None:
     report = _all_lose_power(seed, flusher=True)
     assert report.violations == []
@@ -70,7 +70,7 @@ def test_without_the_flusher_it_is_noticed(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", [0, *further(2)])
-@pytest.mark.long
+@pytest.mark.heavy
 def test_without_the_flusher_clients_notice_too(seed: int) -> None:
     """The same, but only clients are checked: acknowledged records are gone.
 

@@ -29,6 +29,7 @@ LARGEST = 60_000
 STORIES = (Path(__file__).parents[2] / "docs" / "internals" / "simulation.md").read_text()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("path", SCHEDULES, ids=lambda path: path.stem)
 def test_what_once_broke_a_promise_breaks_none_any_more(path: Path) -> None:
     schedule = Schedule.read(path)
@@ -42,7 +43,7 @@ def test_what_once_broke_a_promise_breaks_none_any_more(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", SCHEDULES, ids=lambda path: path.stem)
-@pytest.mark.long
+@pytest.mark.heavy
 def test_it_breaks_the_same_promise_with_its_bug(path: Path) -> None:
     """The schedule may need another seed for delays and elections after a change of the code."""
     schedule = Schedule.read(path)

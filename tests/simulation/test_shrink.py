@@ -48,7 +48,7 @@ def test_a_run_that_breaks_nothing_is_not_shrunk() -> None:
     assert shrink(schedule, runs=3) is None
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_a_saved_schedule_is_played_and_shrunk_by_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "seed-5.jsonl"
     path.write_bytes(failing().dump())

@@ -20,6 +20,7 @@ FIRST_SEEDS = {
 """Where the search begins: a seed that found the bug when this was written."""
 
 
+@pytest.mark.long
 def test_voters_change_under_faults_and_the_schedule_replays() -> None:
     report = simulate(3, 8, hunting("voters"))
     assert report.violations == []

@@ -172,7 +172,7 @@ def test_to_read_all_that_a_run_has_written_may_take_longer_than_that(processor)
     assert simulate(1, 3, options).violations == []
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_a_run_with_too_few_faults_has_failed() -> None:
     options = Options(shape=LIGHT, workloads=(), weights={"older_disk": 1.0})  # these nodes may have no voters
     report = simulate(1, 20, options)

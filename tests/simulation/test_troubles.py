@@ -99,6 +99,7 @@ def test_a_broker_with_slow_flushes_stays_out_and_leads_again_when_it_has_been_w
     assert not lost(cluster)
 
 
+@pytest.mark.long
 def test_a_node_whose_loop_stalls_again_and_again_loses_both_of_its_roles():
     cluster = Cluster().begin()
     for role in (Cluster.active, Cluster.leader):
@@ -256,6 +257,7 @@ def test_one_pause_is_no_trouble():
     assert cluster.whole() and not named(cluster)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shrunk", [False, True])
 def test_a_leader_that_reaches_no_follower_gives_way(shrunk, monkeypatch):
     cluster = Cluster(shape=SEPARATE).begin()
@@ -288,7 +290,7 @@ def test_leaders_do_not_go_round_while_no_broker_reaches_another():
     assert not lost(cluster)
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 @pytest.mark.parametrize("hung_disk", [True, False])
 def test_the_simulator_notices_a_broker_that_does_not_give_way(hung_disk, monkeypatch):
     fault = lasting_faults.LastingFault("b1", hung_disk)

@@ -129,6 +129,7 @@ def test_recovery_of_every_prefix_of_the_last_write_keeps_what_is_durable() -> N
     assert (recovered.corrupt, recovered.end, recovered.truncated_bytes) == (None, last.next_offset, 100)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("thorough", [False, True])
 def test_every_changed_byte_below_the_recovery_point_is_corruption_and_above_it_a_torn_tail(thorough: bool) -> None:
     """Recovery may accept damage in segments that it does not read completely. Reads and `verify` find it later."""

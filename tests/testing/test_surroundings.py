@@ -133,7 +133,7 @@ def test_the_wall_clock_is_real_where_time_machine_replaces_every_function(monke
     assert before <= read <= time.time_ns()
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_the_examples_pass_under_freezegun(place):
     count = write_examples(place, "from freezegun import freeze_time\nfreeze_time('2024-01-01').start()\n")
     assert f"\n{count} passed" in call(place, sys.executable, *PYTEST)[1]

@@ -121,6 +121,7 @@ def descendants(kind: type) -> list[type]:
     return [found for child in kind.__subclasses__() for found in (child, *descendants(child))]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.__name__)
 @settings(max_examples=15, suppress_health_check=list(HealthCheck))
 @given(data=st.data())

@@ -319,7 +319,7 @@ def test_who_has_no_number_is_never_a_duplicate() -> None:
     assert content(bench.replica.log) == "aa"
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 @at_limit("writes.MAX_PARKED_ACKS")
 def test_all_batches_that_may_wait_are_acknowledged() -> None:
     bench, data = Bench(), batch("a")

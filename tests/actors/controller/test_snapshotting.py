@@ -125,6 +125,7 @@ def test_a_node_whose_disk_is_slow_goes_on_copying_after_a_snapshot(flush_ms: in
     cluster.until(cluster.agreed, 10_000)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [1, 6])
 @pytest.mark.parametrize("stage", ["asked for", "written", "replaces the log", "has replaced the log"])
 def test_a_loss_of_power_while_a_snapshot_is_loaded_costs_nothing(stage: str, seed: int) -> None:

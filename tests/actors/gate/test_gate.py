@@ -55,6 +55,7 @@ def test_a_stranger_changes_nothing_and_learns_no_name(cluster, caller):
     assert cluster.state() == before
 
 
+@pytest.mark.long
 def test_the_least_acls_suffice_and_each_of_them_is_needed(cluster):
     for request, needs in requests(cluster.orders):
         if not needs or isinstance(request, FetchEvents):  # simulated nodes keep no events

@@ -51,7 +51,7 @@ def test_a_group_with_the_most_offsets_can_only_replace_them():
     assert scene.commit_offset(2, topics[0]).partitions[0].error is ErrorCode.NONE
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 @at_limit("GroupCoordinatorSettings.max_groups")
 def test_a_broker_holds_the_most_groups():
     """The coordinator finds most of them in its log, which is quicker than a request for each."""

@@ -83,6 +83,7 @@ def test_a_topic_is_altered_and_says_where_each_config_comes_from(admin: Admin, 
     assert len(replicas(admin, "altered")) == 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("words", "code", "sentence"),
     [

@@ -62,7 +62,7 @@ def test_free_ports_do_not_depend_on_the_seed_of_the_program() -> None:
     assert all(PORTS[0] <= endpoint.port <= PORTS[1] for endpoint in found[0])
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_four_test_workers_with_one_seed_each_have_a_cluster(place: Home) -> None:
     """`pytest -n 4` does this if a session fixture calls `random.seed(42)`."""
     code = """

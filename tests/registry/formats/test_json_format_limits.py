@@ -127,7 +127,7 @@ def test_an_alternative_finds_its_counterpart_at_another_position():
     assert old.problems_reading(new)[0].startswith("the field `kind`")
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 @at_limit("json_text.MAX_STEPS", memory_mib=64)
 def test_explosive_work_ends():
     choices = [{"anyOf": [{"required": [f"a{number}"]}, {"required": [f"b{number}"]}]} for number in range(40)]

@@ -134,6 +134,7 @@ def test_a_half_truncated_log_is_no_violation_once_its_broker_knows_of_the_damag
     assert stage.copy(host.name).blind
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("lossy", "in_isr"), [(True, False), (True, True), (False, False)])
 def test_other_committed_records_are_excused_only_on_a_damaged_disk_outside_the_isr(lossy, in_isr) -> None:
     stage = ScenarioStage()

@@ -490,6 +490,7 @@ def of_three_segments(seed: int) -> Keeper:
     return keeper
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("power", [False, True])
 @pytest.mark.parametrize("below_the_end", [0, 3])
 def test_a_truncation_at_any_step_keeps_what_is_written_afterwards(below_the_end: int, power: bool) -> None:

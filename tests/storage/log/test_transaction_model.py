@@ -181,6 +181,6 @@ def run(seed: int) -> Run:
     return one
 
 
-@pytest.mark.parametrize("seed", seeds(4, 50))
+@pytest.mark.parametrize("seed", seeds(4, 50, long=True))
 def test_readers_get_what_the_model_has_committed(seed: int) -> None:
     run(seed)

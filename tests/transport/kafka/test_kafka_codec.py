@@ -57,6 +57,7 @@ def read(api: Api, version: int, data: bytes, *, response: bool) -> object:
     return value
 
 
+@pytest.mark.long
 @EVERY_API
 @pytest.mark.parametrize("response", [False, True], ids=["request", "response"])
 def test_what_kio_writes_is_read_and_written_alike(api: Api, response: bool) -> None:
@@ -105,6 +106,7 @@ def test_a_message_that_is_cut_or_changed_is_malformed_and_nothing_else(api: Api
                 assert reader.position <= len(damaged)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("api", [api for api in APIS.values() if api.key not in (68, 69)], ids=lambda api: api.name)
 def test_kafka_python_reads_what_we_write_and_writes_the_same(api: Api) -> None:
     kafka_python = pytest.importorskip("kafka.protocol.api_message")

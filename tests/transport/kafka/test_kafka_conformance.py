@@ -14,18 +14,19 @@ def check(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, TOOL, *arguments], capture_output=True, text=True, check=False)
 
 
+@pytest.mark.long
 def test_every_api_and_version_differs_only_as_documented() -> None:
     done = check()
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_so_does_a_broker_that_is_neither_controller_nor_coordinator():
     done = check("--cluster")
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_a_cluster_like_kafka_has_only_the_differences_that_remain():
     done = check("--like", "kafka")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -18,7 +18,7 @@ from support.real_clusters import eventually
 DEFAULT = Limits()
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 @at_limit("BrokerSettings.max_connections")
 def test_the_last_connection_is_served_and_the_next_one_is_closed():
     allow_descriptors(2 * DEFAULT.max_connections)  # a broker keeps half of them for its logs

@@ -22,8 +22,6 @@ from support.kafka_client import error_codes
 from support.worlds.acl_world import AclCluster
 from support.worlds.kafka_world import ONE_NODE, KafkaCluster
 
-pytestmark = pytest.mark.long
-
 MOST_CALLS = 200_000
 """The work of one input: a twentieth of a second. Reading a request, and a fetch, are not cut into slices."""
 
@@ -163,6 +161,7 @@ def with_acls():
     return results_of(cluster, lambda: cluster.connect_as("ada"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("api", ORDER)
 def test_a_request_for_all_topics_is_handled_in_slices(without_acls, api):
     codes, calls = without_acls(api)
@@ -170,6 +169,7 @@ def test_a_request_for_all_topics_is_handled_in_slices(without_acls, api):
     assert calls <= MOST_CALLS
 
 
+@pytest.mark.heavy
 @pytest.mark.xdist_group("large requests with ACLs")  # in another worker
 @pytest.mark.parametrize("api", ORDER)
 def test_so_it_is_if_acls_deny_most_of_the_names(with_acls, api):

@@ -20,7 +20,7 @@ def cost(pattern, names):
     return processor_time(lambda: partial(sum, Automaton(parse_regex(pattern)).select(names)), 3)
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_a_hundred_times_as_many_names_cost_about_a_hundred_times_as_much():
     names = [f"topic-{number:010}" for number in range(200_000)]
     assert cost(".*7", names) < 400 * cost(".*7", names[:2_000])

@@ -102,6 +102,7 @@ def test_a_client_without_acls_changes_nothing_and_learns_no_name(cluster):
     assert state_of(cluster) == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("api", [api for api in NEEDED if NEEDED[api]])
 def test_the_least_acls_suffice_and_each_is_needed_on_an_open_connection(cluster, api):
     topic = "fresh" if api == "CreateTopics" else "wages"

@@ -170,7 +170,7 @@ def test_a_stalled_handshake_counts_as_a_connection_until_its_time_is_over(autho
         assert place.listener.state.counters.refused == 1
 
 
-@pytest.mark.long
+@pytest.mark.heavy
 def test_two_thousand_stalled_handshakes_do_not_delay_a_client_that_is_logged_in(loop, authority, monkeypatch):
     """All their first messages are there before the request. The test counts the steps of handshakes before its
     response. Afterwards the stalled clients must cost nothing.
