@@ -27,6 +27,8 @@ class Truncation(NamedTuple):
     offset: int
     reset: bool  # a new log starts at the offset
     recovery_point: int  # no checkpoint may go above it meanwhile
+    purged: int  # the leader's `purged` offset for a new log
+    producers: ProducerStates | None  # the leader's producer states for a new log
 
 
 class FollowerRole:
@@ -44,8 +46,6 @@ class FollowerRole:
             lower  # lowers the durable recovery point; returns None if it is already low enough
         )
         self.truncating: Truncation | None = None  # None: none waits
-        self._purged = -1  # the leader's `purged` offset for a new log
-        self._producers: ProducerStates | None = None  # the leader's producer states for a new log
         self.truncated = 0  # the number of records removed by the last truncation, for events
 
     def next_fetch(self) -> FetchPartition | None:
@@ -95,16 +95,18 @@ class FollowerRole:
         """Replace the log by an empty one that starts at the leader's log start. The high watermark moves there too
         (KAFKA-9491).
         """
-        self._purged, self._producers = purged, producers
         self.truncated = max(0, self.log.end - offset)
-        self._prepare(0, offset, reset=True)
+        self._prepare(0, offset, reset=True, purged=purged, producers=producers)
 
-    def _prepare(self, point: int, offset: int, *, reset: bool) -> None:
+    def _prepare(
+        self, point: int, offset: int, *, reset: bool, purged: int = -1, producers: ProducerStates | None = None
+    ) -> None:
         generation = self._lower_recovery_point(point)
+        truncation = Truncation(generation or Generation(0), offset, reset, point, purged, producers)
         if generation is None:
-            self._cut(offset, reset=reset)
+            self._cut(truncation)
         else:
-            self.truncating = Truncation(generation, offset, reset, point)
+            self.truncating = truncation
 
     def append_fetched(self, answer: FetchedPartition) -> int:
         """Append the records of an answer, and take its high watermark. Return the number of appended bytes.
@@ -131,14 +133,14 @@ class FollowerRole:
         """Handle a completed flush. Return True if a pending truncation was made, so that fetching can continue."""
         if self.truncating is None or self.truncating.generation > generation:
             return False
-        offset, reset = self.truncating.offset, self.truncating.reset
-        self.truncating = None
-        self._cut(offset, reset=reset)
+        truncation, self.truncating = self.truncating, None
+        self._cut(truncation)
         return True
 
-    def _cut(self, offset: int, *, reset: bool) -> None:
-        if reset:
-            self.log.reset_to(offset, self._purged, self._producers)
+    def _cut(self, truncation: Truncation) -> None:
+        offset = truncation.offset
+        if truncation.reset:
+            self.log.reset_to(offset, truncation.purged, truncation.producers)
             self.hw = offset
             return
         self.log.truncate_to(offset)  # also removes an epoch that started exactly at the end (KAFKA-10706)

@@ -10,6 +10,7 @@ from barnabas.actors.messages.replication import FetchPartition
 from barnabas.actors.replication.replica import PartitionLeaderRole, Replica
 from barnabas.storage.disk.interface import Generation
 from barnabas.storage.log.log import Log
+from barnabas.storage.log.producer_state import ProducerStates
 from support.logs import ANN, P0, flush, grow, new_log, state, write
 
 BROKER_EPOCHS = {1: 11, 2: 12, 3: 13}
@@ -297,6 +298,17 @@ def test_a_cut_that_waits_survives_an_election() -> None:
     assert following.truncating is not None
     assert following.synced(Generation(99))
     assert copy.log.end == 1
+
+
+def test_a_reset_that_waits_keeps_the_leaders_producers_through_an_election() -> None:
+    """Without them, this replica would later write a repeated batch a second time."""
+    leader, producers, copy = new_log(), ProducerStates(), replica()
+    write(leader, ANN, "a")
+    producers.states.update(leader.producers.states)
+    copy.follow(state(leader=2, epoch=1), lambda offset: Generation(99)).reset(10, 20, producers)
+    assert copy.follow(state(leader=3, epoch=2), nowhere).synced(Generation(99))
+    flush(copy.log)
+    assert (copy.log.start, copy.log.purged, len(copy.log.producers.states)) == (10, 20, 1)
 
 
 def test_a_high_watermark_from_a_checkpoint_stays_within_the_log() -> None:
