@@ -143,7 +143,8 @@ class Replicas:
         self.cache_budget = CacheBudget()
         self._jobs: set[str] = set()  # the directories of the logs that are being recovered
         self._retired: deque[tuple[Generation, str]] = deque()  # directories to delete, after the flush of their names
-        self._dropped_points: dict[PartitionKey, Generation] = {}  # the writes that removed them, until their flush
+        # The writes that removed or lowered recovery points, until their flush.
+        self._dropped_points: dict[PartitionKey, Generation] = {}
         self._recovery_points: dict[PartitionKey, int] | None = None  # the recovery points as last written
         self._watermarks: dict[PartitionKey, int] = {}
         self._starts: dict[PartitionKey, int] = {}
@@ -554,7 +555,7 @@ class Replicas:
 
     def lower(self, replica: Replica, offset: int, disk: Disk) -> Generation | None:
         """Lower a recovery point to `offset`. Return the flush generation at which this is durable; None if it is
-        already low enough.
+        already durable and low enough.
         """
         key = _key(replica)
         if self._recovery_points is None:
@@ -562,8 +563,10 @@ class Replicas:
         if key in self._collected.points:  # the collected value may be newer than the one in the file
             self._collected.points[key] = min(self._collected.points[key], offset)
         if self._recovery_points.get(key, 0) <= offset:
-            return None
+            earlier = self._dropped_points.get(key, disk.synced)  # for a truncation that a change of roles has ended
+            return earlier if earlier > disk.synced else None
         lowered = {**self._recovery_points, key: offset}
         generation = write_offsets(disk, RECOVERY_POINTS, lowered)  # raises `DiskFull` if there is no room
         self._recovery_points, self._written_checkpoints[RECOVERY_POINTS] = lowered, dict(lowered)
+        self._dropped_points[key] = generation
         return generation

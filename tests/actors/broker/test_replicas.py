@@ -321,6 +321,20 @@ def test_a_recovery_point_that_is_low_enough_is_not_written() -> None:
     assert replicas.lower(replica, 9, ctx.disk) is None
 
 
+def test_a_second_cut_waits_for_the_point_that_an_abandoned_one_has_lowered() -> None:
+    """The partition was without a leader in between, and the flush is slow."""
+    ctx = written("abc")
+    replicas, replica = opened(ctx)
+    what, lower = image().partitions[P0], partial(replicas.lower, replica, disk=ctx.disk)
+    replica.follow(what, lower).diverged(0, 1)
+    replica.wait(what)
+    following = replica.follow(what, lower)
+    following.diverged(0, 1)
+    assert replica.log.end == 3
+    assert following.synced(flush_now(disk_of(ctx)))
+    assert (replica.log.end, lower(1)) == (1, None)
+
+
 def test_a_checkpoint_does_not_raise_the_point_of_a_cut_that_waits() -> None:
     ctx = written("abc")
     replicas, replica = opened(ctx)
