@@ -49,7 +49,7 @@ class InternalFailuresChecker(Checker):
             case LogDamaged() | LogQuarantined():
                 explained = lossy.covers(host.name, event.partition)
             case CompactionFailed() | ReplicaOffline() | CoordinatorFailed():
-                named = re.match(r"\w+ ([^/: ]+)", event.cause)  # the event names a deleted topic by its id
+                named = re.match(r"\w+ ([^/: ]+-\d+)[/: ]", event.cause)  # the event names a deleted topic by its id
                 places = (event.partition, named[1]) if named else (event.partition,)
                 explained = any(lossy.covers(host.name, each) or self._hindered(world, host, each) for each in places)
             case BadRecords():

@@ -96,6 +96,15 @@ def test_damage_explains_only_the_failures_of_its_own_log(event: Event, host: st
     report(run, event)
 
 
+def test_an_empty_disk_explains_no_failure_of_a_log_that_is_in_sync_again() -> None:
+    run, event = idle(), events.CompactionFailed(1, "t-0", cause="a bug")
+    run.budget.replaced("b1")
+    report(run, event)
+    run.oracle.lossy.in_sync("b1", "t-0")
+    with pytest.raises(Violation, match="EXPLAINED"):
+        report(run, event)
+
+
 def test_only_damage_to_snapshots_explains_a_skipped_one() -> None:
     run, event = idle(), MetadataSnapshotSkipped("", cause="the snapshot is damaged")
     run.budget.replaced("b1")
