@@ -7,6 +7,9 @@ check notices a bug that ends in such an event. These faults explain one:
     unusable files               the same, in the directory of one partition
     a log that may be damaged    each failure of that log, and records that a follower refuses from it
     a damaged snapshot           a skipped snapshot on that host, or one that the leader has sent
+
+A node that ends with a storage error is started again, so no other check notices that either. It may end with an
+injected I/O error, with a full disk, or as a voter that has lost its data. Unusable files must cost only a replica.
 """
 
 from __future__ import annotations
@@ -26,7 +29,9 @@ from ..actors.events.controller import MetadataSnapshotSkipped
 from ..actors.events.groups import CoordinatorFailed
 from ..actors.kernel import Address, Event
 from ..actors.metadata.snapshot import DIRECTORY as SNAPSHOTS
-from ..storage.disk.memory import MemoryDisk
+from ..actors.quorum.state import LostQuorumState
+from ..storage.disk import interface
+from ..storage.disk.memory import Killed, MemoryDisk
 from .moves.disks import DiskFull
 from .moves.unusable_files import UnusableFiles
 from .oracle import Checker
@@ -66,6 +71,18 @@ class InternalFailuresChecker(Checker):
         self.premise("EXPLAINED")
         if not explained:
             self.violated("EXPLAINED", f"no fault explains this on {host.name}: {event.sentence()} ({event.cause})")
+
+    def died(self, world: World, host: Host, error: BaseException) -> None:
+        """Called when an error ends a process."""
+        if isinstance(error, Killed) or "Input/output error (injected)" in str(error):
+            return
+        self.premise("EXPLAINED")
+        if isinstance(error, LostQuorumState):
+            explained = host.name in self.oracle.lossy_voters or self.oracle.lossy.is_damaged(host.name, SNAPSHOTS)
+        else:
+            explained = isinstance(error, interface.DiskFull) and self._hindered(world, host)
+        if not explained:
+            self.violated("EXPLAINED", f"no fault explains why {host.name} has ended: {error!r}")
 
     def _hindered(self, world: World, host: Host, directory: str = "") -> bool:
         """Return whether a fault has recently made writes fail on this host, or operations in this directory."""

@@ -83,7 +83,7 @@ class Nemesis(NullObserver):
         self._dead: frozenset[str] = frozenset()  # servers that stay down until the end
         self._plugs: set[str] = set()  # servers that lose power if their process dies in the middle of a write
         self._awaited: list[tuple[Micros, When]] = []  # events that moves wait for, with the time when the waiting ends
-        world.on_failure = self._on_failure
+        world.on_failure = self.on_failure
         world.observers.append(self)
         self._moves = [name for name in MOVES if name in swarm.weights]
         self._weights = [swarm.weights[name] for name in self._moves]
@@ -323,7 +323,8 @@ class Nemesis(NullObserver):
         """Let the machine lose power if this process dies in the middle of a write."""
         self._plugs.add(name)
 
-    def _on_failure(self, host: Host, error: BaseException) -> None:
+    def on_failure(self, host: Host, error: BaseException) -> None:
+        """Called when an error ends a process."""
         if isinstance(error, Killed) and host.name in self._plugs:
             self.world.at(0, partial(self._unplug, host.name), first=True)
         self._plugs.discard(host.name)

@@ -59,6 +59,7 @@ from .swarm_draw import draw, draw_aimed
 from .watchdog import SLOWEST, BoundedWorld, TooSlow, Watchdog
 from .workload import Command
 from .workloads.log import LogWorkload
+from .world import Host
 
 FAULT_EVERY_S = 3.0
 """In normal runs there must be a fault at least once in so many simulated seconds, on average, because a run without
@@ -133,6 +134,7 @@ class Simulation:
         self.copies = ReplicaLogsChecker(self.metadata)
         self.leaders = LeadersChecker(self.metadata, self.copies)
         self.judge = ClientsChecker(self.metadata, self.copies, fsync=swarm.shape.durability == "fsync")
+        self._failures = InternalFailuresChecker(self.steps)
         checkers = [
             self.quorum,
             CheckQuorumChecker(),
@@ -141,7 +143,7 @@ class Simulation:
             self.leaders,
             self.judge,
             LogRecoveryChecker(),
-            InternalFailuresChecker(self.steps),
+            self._failures,
         ]
         self.beyond = BeyondChecker()
         self.oracle = Oracle([self.beyond] if swarm.beyond else [*checkers, *families(self)])
@@ -159,6 +161,12 @@ class Simulation:
         self.budget = ClusterBudget(self)
         self.nemesis = Nemesis(self.world, self.network, swarm, self.machines.names, clients, self.budget, self._record)
         self.nemesis.mortal = [name for workload in self.workloads.values() for name in workload.mortal]
+        self.world.on_failure = self._on_failure
+
+    def _on_failure(self, host: Host, error: BaseException) -> None:
+        self.nemesis.on_failure(host, error)
+        if not self.swarm.beyond:
+            self._failures.died(self.world, host, error)
 
     def _draw(self, seed: int) -> Swarm:
         """Return the random settings of the seed, with the changes from the options."""

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
+from barnabas.actors.broker.broker import OutdatedBroker
 from barnabas.actors.events import broker as events
 from barnabas.actors.events.controller import MetadataSnapshotSkipped
 from barnabas.actors.events.groups import CoordinatorFailed
@@ -14,6 +16,7 @@ from barnabas.actors.kernel import Event, Incarnation
 from barnabas.actors.messages.envelope import Envelope, Partition
 from barnabas.actors.messages.transactions import EndTransaction
 from barnabas.actors.metadata.state import PartitionState
+from barnabas.actors.quorum.state import LostQuorumState
 from barnabas.simulation.fault import Fault
 from barnabas.simulation.internal_failures import REPORTED_US
 from barnabas.simulation.invariants.reassignments import ReassignmentsChecker
@@ -23,6 +26,7 @@ from barnabas.simulation.oracle import Violation
 from barnabas.simulation.run import Options, Simulation
 from barnabas.simulation.schedule import Step
 from barnabas.simulation.swarm import Shape
+from barnabas.storage.disk import interface
 
 PARTITION = Partition("topic", 0)
 MOVING = PartitionState(
@@ -103,6 +107,33 @@ def test_an_empty_disk_explains_no_failure_of_a_log_that_is_in_sync_again() -> N
     run.oracle.lossy.in_sync("b1", "t-0")
     with pytest.raises(Violation, match="EXPLAINED"):
         report(run, event)
+
+
+@pytest.mark.parametrize(
+    ("error", "fault"),
+    [
+        (OutdatedBroker("start it again"), None),
+        (interface.StorageError("rename t-0: it is refused (injected)"), None),
+        (interface.DiskFull("append"), lambda run, host: run.steps.append(Step(0, DiskFull(host, 0, 5)))),
+        (LostQuorumState("damaged"), lambda run, host: run.budget.spoilt(host, "snapshots/1.image")),
+    ],
+)
+def test_a_node_ends_only_with_an_error_that_a_fault_explains(error, fault) -> None:
+    run = idle()
+
+    def end(error: BaseException) -> None:
+        if run.world.hosts["b1"].node is None:
+            run.world.start("b1")
+        run.world.input(run.world.hosts["b1"], Mock(side_effect=error))
+
+    end(interface.StorageError("flush: Input/output error (injected)"))
+    if fault is not None:
+        fault(run, "b2")
+    with pytest.raises(Violation, match="why b1 has ended"):
+        end(error)
+    if fault is not None:
+        fault(run, "b1")
+        end(error)
 
 
 def test_only_damage_to_snapshots_explains_a_skipped_one() -> None:
