@@ -135,7 +135,7 @@ class QuorumLog:
         """
         assert self.log is not None
         assert base.end > self.log.end, f"a snapshot of {base.end} for a log that ends at {self.log.end}"
-        after = self.recovery_point.lower_to(0, disk) or written  # the later of the two
+        after = max(filter(None, (self.recovery_point.lower_to(0, disk), written)), default=None)
         self._loading = (after or Generation(0), base)
         if after is None:
             self._empty()

@@ -16,6 +16,7 @@ class RecoveryPoint:
 
     def __init__(self) -> None:
         self.offset: int | None = None  # as last written; None if it is not known
+        self._lowered = Generation(0)  # the last write that has lowered it
 
     def read(self, reader: DiskReader, *, fresh: bool) -> int | None:
         """Return the stored recovery point; 0 on a new disk; None if it is lost, and all records must be checked."""
@@ -39,7 +40,7 @@ class RecoveryPoint:
         generation is durable; None: at once.
         """
         if self.offset is not None and self.offset <= offset:
-            return None
-        lowered = write_offsets(disk, PATH, {_KEY: offset})
+            return self._lowered if self._lowered > disk.synced else None  # for a truncation that was abandoned
+        self._lowered = write_offsets(disk, PATH, {_KEY: offset})
         self.offset = offset
-        return lowered
+        return self._lowered
