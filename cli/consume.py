@@ -7,24 +7,26 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ..client.errors import BarnabasError, OffsetOutOfRange, UnknownTopic
-from .common.arguments import WrongUsage, access_of, admin_of
+from ..client.errors import BarnabasError, OffsetOutOfRange
+from .common.arguments import WrongUsage, access_of
+from .common.awaited_topic import TOPIC_TIMEOUT_MS as TOPIC_TIMEOUT_MS
+from .common.awaited_topic import awaited_topic
+from .common.record_search import Search
 from .common.registry_options import registry_option
 from .common.templates import template
 from .common.time_arguments import as_datetime
+from .consume_hints import Hints
 
 if TYPE_CHECKING:
     from ..client import Consumer, ConsumerRecord
     from ..client.internals.positions import Where
 
 
-TOPIC_TIMEOUT_MS = 3_000
-"""The limit for a topic to appear, because it may have been created a moment ago."""
-
 KNOWN_AFTER = 4.0
 """After this many seconds a client knows whether the topic exists."""
 
 Line = Callable[["ConsumerRecord"], bytes]
+Select = Callable[[list["ConsumerRecord"]], list["ConsumerRecord"]]
 
 
 def run_consume(arguments: argparse.Namespace) -> int:
@@ -39,11 +41,12 @@ def run_consume(arguments: argparse.Namespace) -> int:
         raise WrongUsage(f"{option} needs --decode")
     start, last = _start(arguments)
     line = _line(arguments)
+    search, unframe = Search(arguments.key, arguments.header, arguments.grep), None
     access = access_of(arguments)
     if arguments.decode:
         from .common.framed_records import decoding
 
-        line = decoding(arguments, line)
+        line, unframe = decoding(arguments, line)
     from ..client import Consumer
 
     create = partial(Consumer, access, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS, isolation=arguments.isolation)
@@ -54,8 +57,13 @@ def run_consume(arguments: argparse.Namespace) -> int:
     else:
         places = [(arguments.topic, partition) for partition in dict.fromkeys(arguments.partition)]
         consumer = create(assignments=places)
+    hints = Hints(arguments, consumer)
     try:
-        _print(consumer, arguments, line, last)
+        _print(consumer, arguments, partial(search.found, unframe=unframe), line, last, hints)
+        hints.end()
+    except KeyboardInterrupt:
+        hints.end()
+        raise
     except OffsetOutOfRange as error:  # the advice in the exception's own message is for programs
         what = str(error).partition(": seek")[0]
         raise OffsetOutOfRange(f"{what}: give another --offset, such as earliest or latest") from None
@@ -86,7 +94,9 @@ def _start(arguments: argparse.Namespace) -> "tuple[Where, int]":
     return int(offset), 0
 
 
-def _print(consumer: "Consumer", arguments: argparse.Namespace, line: Line, last: int) -> None:
+def _print(
+    consumer: "Consumer", arguments: argparse.Namespace, select: Select, line: Line, last: int, hints: Hints
+) -> None:
     from .common.progress import ProgressLine
 
     left: int | None = arguments.max_messages
@@ -104,23 +114,26 @@ def _print(consumer: "Consumer", arguments: argparse.Namespace, line: Line, last
                 if not known and not consumer.assignment():
                     _partitions(arguments)  # raises if the topic is missing: a busy consumer may not have said so yet
                 break
-        records = consumer.poll(patience, 500 if left is None else min(left, 500))
+        records = consumer.poll(patience, min(left, 500) if left and arguments.group is not None else 500)
         if not records:
             known = known or any(consumer.high_watermark(*place) >= 0 for place in consumer.assignment())
             continue
-        for record in records:
-            if ends is not None and record.offset >= ends[record.topic, record.partition]:
-                continue
-            try:
+        if ends is not None:
+            records = [record for record in records if record.offset < ends[record.topic, record.partition]]
+        hints.see(records)
+        printed = None
+        try:
+            for record in select(records)[:left]:
                 shown = line(record) + b"\n"
-            except BarnabasError:  # the registry has failed; a group must not commit what was not printed
-                for unread in reversed(records[records.index(record) :]):
-                    consumer.seek(unread.topic, unread.partition, unread.offset)
-                raise
-            out.write(shown)
-            progress.add(1, len(shown))
-            if left is not None:
-                left -= 1
+                out.write(shown)
+                progress.add(1, len(shown))
+                printed = record
+        except BarnabasError:  # the registry has failed; a group must not commit what was not printed
+            for unread in reversed(records[records.index(printed) + 1 if printed else 0 :]):
+                consumer.seek(unread.topic, unread.partition, unread.offset)
+            raise
+        if left is not None:
+            left = arguments.max_messages - progress.count
         out.flush()
         heard = time.monotonic()
     progress.end()
@@ -145,17 +158,7 @@ def _ends(consumer: "Consumer", arguments: argparse.Namespace, last: int) -> dic
 
 
 def _partitions(arguments: argparse.Namespace) -> list[int]:
-    known_by = time.monotonic() + TOPIC_TIMEOUT_MS / 1000
-    with admin_of(arguments) as admin:
-        while True:
-            try:
-                [topic] = admin.describe_topics([arguments.topic])
-            except UnknownTopic:
-                if time.monotonic() > known_by:
-                    raise
-                time.sleep(0.05)  # the broker may learn about the topic a moment later
-            else:
-                return [partition.index for partition in topic.partitions]
+    return [partition.index for partition in awaited_topic(arguments).partitions]
 
 
 def _short_of(consumer: "Consumer", ends: dict[tuple[str, int], int]) -> bool:

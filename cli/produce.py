@@ -20,8 +20,10 @@ import msgspec
 
 from ..client import user_text
 from ..client.errors import BarnabasError, BufferFull, UnknownOutcome
+from ..client.json_records import NoEvent, ParsedRecord, parse, record_of
 from ..storage.limits import MAX_BATCH
 from .common.arguments import WrongUsage, access_of
+from .common.awaited_topic import TOPIC_TIMEOUT_MS as TOPIC_TIMEOUT_MS
 from .common.output import counted, say
 from .common.progress import ProgressLine
 from .common.registry_options import registry_option
@@ -30,11 +32,6 @@ from .common.time_arguments import as_datetime
 if TYPE_CHECKING:
     from ..client import FailedRecord, Producer, SendFuture
     from .common.framed_records import Framer
-    from .common.json_events import ParsedRecord
-
-
-TOPIC_TIMEOUT_MS = 3_000
-"""The limit for a topic to appear, because it may have been created a moment ago."""
 
 
 class _News:
@@ -121,6 +118,7 @@ def _produce(arguments: argparse.Namespace, headers: list[tuple[str, bytes | Non
         # longer than the delivery timeout, because the reason of a failed record says more than a full buffer
         max_block_ms=timeout_ms + 5_000,
         on_error=news.lost,
+        partitioner=arguments.partitioner,
     )
     progress = ProgressLine("sent", shown=not sys.stdin.isatty())
     refusal: Exception | None = None
@@ -172,6 +170,11 @@ def _send_all(
     may_be_blank = not arguments.json and arguments.key_separator is None
     if arguments.schema and arguments.null != b"":
         may_be_blank = False
+    warnings = None
+    if arguments.json:
+        from .copy_warnings import CopyWarnings
+
+        warnings = CopyWarnings(arguments)
     before = 0
     for lines in _input(arguments, news):
         if news.first is not None:  # reading has stopped, perhaps within a line
@@ -184,8 +187,11 @@ def _send_all(
                 if plain:  # sending many at once is cheaper
                     pairs.append(_pair(line, number, arguments))
                 else:
-                    given = _given(line, number, arguments, framer.encoders if framer else ())
-                    _send_one(producer, news, framer.framed(given, number) if framer else given, arguments, headers)
+                    given, fields = _given(line, number, arguments, framer.encoders if framer else ())
+                    given = framer.framed(given, number) if framer else given
+                    _send_one(producer, news, given, arguments, headers)
+                    if warnings is not None:
+                        warnings.check(fields, given, number)
         finally:
             try:
                 news.sent += len(producer.send_many(arguments.topic, pairs))
@@ -216,19 +222,20 @@ def _send_one(
         future.add_done_callback(news.done)
 
 
-def _given(line: bytes, number: int, arguments: argparse.Namespace, documents: Container[str]) -> ParsedRecord:
-    from .common.json_events import NoEvent, ParsedRecord, decode
-
+def _given(
+    line: bytes, number: int, arguments: argparse.Namespace, documents: Container[str]
+) -> tuple[ParsedRecord, dict[str, object]]:
+    """Return the record, and the JSON object of its line."""
     if not arguments.json:
         key, value = _pair(line, number, arguments)
-        return ParsedRecord(key, value, [], None, None)
+        return ParsedRecord(key, value, [], None, None), {}
     try:
-        given = decode(line, documents)
+        given = record_of(fields := parse(line), documents)
     except NoEvent as error:
         raise NoEvent(f"line {number} {error}") from None
     if arguments.key is not None:
         given = given._replace(key=arguments.key)
-    return given._replace(value=None) if given.value == arguments.null else given
+    return given._replace(value=None) if given.value == arguments.null else given, fields
 
 
 def _pair(line: bytes, number: int, arguments: argparse.Namespace) -> tuple[bytes | None, bytes | None]:
@@ -237,8 +244,6 @@ def _pair(line: bytes, number: int, arguments: argparse.Namespace) -> tuple[byte
     if arguments.key_separator is not None:
         first, found, line = line.partition(arguments.key_separator)
         if not found:
-            from .common.json_events import NoEvent
-
             raise NoEvent(f"line {number} has no key separator `{repr(os.fsdecode(arguments.key_separator))[1:-1]}`")
         key = first if key is None else key
     return key, None if line == arguments.null else line
@@ -268,8 +273,6 @@ def _whole(pieces: Iterator[bytes]) -> Iterator[list[bytes]]:
     for piece in pieces:
         data += piece
         if len(data) > user_text.MAX_LINE_BYTES:
-            from .common.json_events import NoEvent
-
             raise NoEvent(f"a record of more than {user_text.MAX_LINE_BYTES} bytes is too large for every topic")
     yield [bytes(data)]
 

@@ -27,8 +27,7 @@ def run_list(arguments: argparse.Namespace) -> int:
     if arguments.subject is None:
         found = registry.call("GET", ["schemas"], list[StoredVersion], latestOnly=True, subjectPrefix=EVERY)
     else:
-        known = registry.call("GET", ["subjects", arguments.subject, "versions"], list[int])
-        found = [registry.version(arguments.subject, number) for number in known]
+        found = [registry.version(arguments.subject, number) for number in registry.versions(arguments.subject)]
     if arguments.json:
         as_json([_facts(version) for version in found])
     elif found:

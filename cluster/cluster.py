@@ -489,6 +489,18 @@ class Cluster(Reader):
         self._own_admin().create_topic(name, partitions, replication, configs)
         self._await_brokers()
 
+    def load(self, dump: str | PathLike[str], topic: str | None = None, *, append: bool = False) -> int:
+        """Create a topic from a file of `barnabas topic dump`, and return the number of its records. `topic` replaces
+        the name in the file. With `append` the topic may exist. Schemas need `registry=True`. Raises TopicExists, and
+        BarnabasError with the number of a bad line.
+        """
+        from .decoding import own_registry
+        from .dumps.loading import load
+
+        loaded = load(self.access, lambda: own_registry(self.registry, self.access), dump, topic, append=append)
+        self._await_brokers()
+        return loaded.records
+
     def delete_topic(self, name: str) -> None:
         """Delete a topic and all its records, and wait for the brokers as `create_topic` does. Raises UnknownTopic if
         the topic does not exist.

@@ -9,6 +9,7 @@ from ..client.access import Access
 
 if TYPE_CHECKING:
     from ..registry.framing import Decoder
+    from ..registry.rest_client import RestClient
 
 
 class Record(NamedTuple):
@@ -34,12 +35,12 @@ class RecordDecoder:
         """A key without a schema stays bytes, because "42" is usually a name. Raises if the registry fails."""
         record = Record(*raw)
         with suppress(ValueError):
-            if raw.key is not None and (document := self._unframed(raw, "key", raw.key)):
+            if raw.key is not None and (document := self._unframed(raw, "key")):
                 record = record._replace(key=json.loads(document))
         if raw.value is None:
             return record
         try:
-            document = self._unframed(raw, "value", raw.value) or raw.value
+            document = self._unframed(raw, "value") or raw.value
             return record._replace(value=json.loads(document.decode()))
         except (json.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
             hint = "; the cluster has no registry" if self._schemas is None and raw.value.startswith(b"\0") else ""
@@ -47,24 +48,29 @@ class RecordDecoder:
         except ValueError as error:
             return record._replace(decode_error=str(error))
 
-    def _unframed(self, raw: ConsumerRecord, part: str, data: bytes) -> bytes | None:
+    def _unframed(self, raw: ConsumerRecord, part: str) -> bytes | None:
         """Return JSON, or None if the data names no schema. Raises ValueError if it does not fit its schema."""
         if self._schemas is None:
             return None
         from ..registry.formats.schema import InvalidValue
-        from ..registry.framing import ID_HEADERS
 
         try:
-            found = self._schemas.decode(data, dict(raw.headers).get(ID_HEADERS[part]), f"{raw.topic}-{part}")
+            found = self._schemas.decode_part(raw, part)
         except InvalidValue as error:
             raise ValueError(str(error)) from None
         return None if found is None else found[1]
 
 
 def _schemas_at(url: str, access: Access) -> "Decoder":
+    from ..registry.framing import Decoder
+
+    return Decoder(own_registry(url, access))
+
+
+def own_registry(url: str, access: Access) -> "RestClient":
+    """Return a client that logs in with the cluster's own key."""
     import ssl
 
-    from ..registry.framing import Decoder
     from ..registry.own_login import own_login
     from ..registry.rest_client import RestClient
 
@@ -72,4 +78,4 @@ def _schemas_at(url: str, access: Access) -> "Decoder":
     if client.has_tls:
         client.trust = ssl.create_default_context(cadata=access.authority)
         client.log_in(own_login(access))
-    return Decoder(client)
+    return client

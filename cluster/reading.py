@@ -223,24 +223,33 @@ class _Scan:
         return records
 
     def _ends(self, admin: Admin, deadline: float) -> dict[int, int]:
-        """Return the last stable offset of each partition."""
-        [description] = admin.describe_topics([self._topic], ATTEMPT)
-        places = [(self._topic, partition.index) for partition in description.partitions]
-        written = admin.list_offsets(places, "latest", ATTEMPT)
-        stable = self._consumer.end_offsets(places, ATTEMPT)
-        if any(stable[place] < end for place, end in written.items()):
-            # A producer hears that its transaction has ended before the markers are written.
-            while admin.list_transactions(["PrepareCommit", "PrepareAbort"], timeout=ATTEMPT):
-                if _is_over(deadline):
-                    raise OperationTimeout("a transaction has ended, but its markers are not written")
-                time.sleep(STEP)
-            stable = self._consumer.end_offsets(places, ATTEMPT)
-        self.obstacles = [
-            f"an open transaction hides the records of {place.topic}-{place.partition} from offset {end} on"
-            for place, end in sorted(stable.items())
-            if end < written[place]
-        ][:SHOWN_LINES]
-        return {place.partition: end for place, end in stable.items()}
+        ends, self.obstacles = committed_ends(admin, self._consumer, self._topic, deadline, ATTEMPT)
+        return ends
+
+
+def committed_ends(
+    admin: Admin, consumer: Consumer, topic: str, deadline: float, attempt: float
+) -> tuple[dict[int, int], list[str]]:
+    """Return the last stable offset of each partition, and sentences about the open transactions. The consumer reads
+    committed records. `attempt` is the timeout of each request.
+    """
+    [description] = admin.describe_topics([topic], attempt)
+    places = [(topic, partition.index) for partition in description.partitions]
+    written = admin.list_offsets(places, "latest", attempt)
+    stable = consumer.end_offsets(places, attempt)
+    if any(stable[place] < end for place, end in written.items()):
+        # A producer hears that its transaction has ended before the markers are written.
+        while admin.list_transactions(["PrepareCommit", "PrepareAbort"], timeout=attempt):
+            if _is_over(deadline):
+                raise OperationTimeout("a transaction has ended, but its markers are not written")
+            time.sleep(STEP)
+        stable = consumer.end_offsets(places, attempt)
+    obstacles = [
+        f"an open transaction hides the records of {place.topic}-{place.partition} from offset {end} on"
+        for place, end in sorted(stable.items())
+        if end < written[place]
+    ][:SHOWN_LINES]
+    return {place.partition: end for place, end in stable.items()}, obstacles
 
 
 def _is_over(deadline: float) -> bool:

@@ -10,6 +10,7 @@ import struct
 from collections.abc import Callable
 from functools import lru_cache
 from graphlib import CycleError, TopologicalSorter
+from typing import TYPE_CHECKING, Protocol
 from uuid import UUID
 
 from msgspec.structs import replace
@@ -21,19 +22,50 @@ from .formats.schema import InvalidSchema, InvalidValue, Schema, Source
 from .records import Reference
 from .rest_client import Refused, RestClient, StoredSchema, StoredVersion
 
+if TYPE_CHECKING:
+    from ..client import ConsumerRecord
+
 _HEADER = struct.Struct(">bi")
 _GUID_HEADER = struct.Struct(">b16s")
 ID_HEADERS = {"key": "__key_schema_id", "value": "__value_schema_id"}
+
+
+class Versions(Protocol):
+    """A registry, or a dump."""
+
+    def version(self, subject: str, number: int | None, *, deleted: bool = False) -> StoredVersion: ...
+
+
+def prefix(number: int) -> bytes:
+    return _HEADER.pack(0, number)
+
+
+def id_size(data: bytes | None, header: bytes | None) -> int | None:
+    """Return how many bytes of the header, or else of the data, name a schema. None: they name none."""
+    if data is None:
+        return None
+    if header is not None and len(header) >= _GUID_HEADER.size and header[0] == 1:
+        return _GUID_HEADER.size
+    framing = data if header is None else header
+    has_id = len(framing) >= _HEADER.size and framing[0] == 0 and _HEADER.unpack_from(framing)[1] > 0
+    return _HEADER.size if has_id else None
+
+
+def with_id(framing: bytes, number: int, guid: UUID | None) -> bytes:
+    """Let framed data, or a header, name another schema. A GUID stays a GUID if the schema has one."""
+    if framing[0] == 0:
+        return prefix(number) + framing[_HEADER.size :]
+    return (_GUID_HEADER.pack(1, guid.bytes) if guid else prefix(number)) + framing[_GUID_HEADER.size :]
 
 
 def encoder(registry: RestClient, subject: str, number: int | None) -> Callable[[bytes], bytes]:
     """Return a function that frames JSON with a version of a subject, and raises InvalidValue."""
     version = registry.version(subject, number)
     try:
-        schema = _parsed(registry, version)
+        schema = parsed(registry, version)
     except InvalidSchema as error:
         raise BarnabasError(f"version {version.version} of {subject} cannot be used: {error}") from None
-    header = _HEADER.pack(0, version.id)
+    header = prefix(version.id)
     return lambda document: header + schema.encode(document)
 
 
@@ -49,14 +81,14 @@ class Decoder:
         """
         if data is None:
             return None
-        framing = data if header is None else header
-        if header is not None and len(header) >= _GUID_HEADER.size and header[0] == 1:
-            guid, size = UUID(bytes=_GUID_HEADER.unpack_from(header)[1]), _GUID_HEADER.size
+        framing, size = data if header is None else header, id_size(data, header)
+        if size == _GUID_HEADER.size:
+            guid = UUID(bytes=_GUID_HEADER.unpack_from(framing)[1])
             if (place := self._id_of(guid)) is None:
                 raise InvalidValue(f"the registry has no schema with the GUID {guid}")
             number, subject = place
-        elif len(framing) >= _HEADER.size and framing[0] == 0 and (number := _HEADER.unpack_from(framing)[1]) > 0:
-            size = _HEADER.size
+        elif size is not None:
+            number = _HEADER.unpack_from(framing)[1]
         elif header is None:
             return None
         else:
@@ -66,10 +98,14 @@ class Decoder:
             raise InvalidValue(schema)
         return number, schema.decode(framing[size:] + (b"" if header is None else data))
 
+    def decode_part(self, record: ConsumerRecord, part: str) -> tuple[int, bytes] | None:
+        """Like `decode`, for the "key" or the "value" of a record."""
+        return self.decode(getattr(record, part), dict(record.headers).get(ID_HEADERS[part]), f"{record.topic}-{part}")
+
     def _fetch(self, number: int, subject: str) -> Schema | str:
         """Return a schema, or the reason why there is none."""
         try:
-            return _parsed(self._registry, self._registry.with_id(number, subject))
+            return parsed(self._registry, self._registry.with_id(number, subject))
         except InvalidSchema as error:
             return f"the schema {number} cannot be used: {error}"
         except Refused as error:
@@ -78,17 +114,24 @@ class Decoder:
             return f"the registry has no schema with the id {number}"
 
 
-def _parsed(registry: RestClient, stored: StoredSchema) -> Schema:
-    def references(of: StoredSchema) -> list[Reference]:
-        return [replace(one, subject=qualified(one.subject, context_of(of.subject))) for one in of.references]
+def referenced_by(registry: Versions, stored: StoredSchema) -> list[StoredVersion]:
+    """Return the version for each reference of a schema. Raises Refused."""
+    return [_referenced(registry, reference) for reference in _references(stored)]
 
+
+def _references(of: StoredSchema) -> list[Reference]:
+    return [replace(one, subject=qualified(one.subject, context_of(of.subject))) for one in of.references]
+
+
+def parsed(registry: Versions, stored: StoredSchema) -> Schema:
+    """Raises InvalidSchema."""
     needed: dict[Reference, StoredVersion] = {}
-    waiting = references(stored)
+    waiting = _references(stored)
     for reference in waiting:
         if reference not in needed:
             needed[reference] = _referenced(registry, reference)
-            waiting += references(needed[reference])
-    order = TopologicalSorter({reference: references(version) for reference, version in needed.items()})
+            waiting += _references(needed[reference])
+    order = TopologicalSorter({reference: _references(version) for reference, version in needed.items()})
     try:
         sources = [Source(reference.name, needed[reference].schema) for reference in order.static_order()]
         return formats.read(stored.schema_type, stored.schema, sources)
@@ -96,7 +139,7 @@ def _parsed(registry: RestClient, stored: StoredSchema) -> Schema:
         raise InvalidSchema("its references form a circle") from None
 
 
-def _referenced(registry: RestClient, reference: Reference) -> StoredVersion:
+def _referenced(registry: Versions, reference: Reference) -> StoredVersion:
     """A schema in a context may also refer to a subject of the default context."""
     context, name = split(reference.subject)
     try:

@@ -49,6 +49,11 @@ class _Place(msgspec.Struct):
     id: int
 
 
+class _Use(msgspec.Struct):
+    subject: str
+    version: int
+
+
 class Verdict(msgspec.Struct):
     is_compatible: bool
     messages: tuple[str, ...] = ()
@@ -97,9 +102,17 @@ class RestClient:
         """Return a version of a subject. None means the latest."""
         return self.call("GET", ["subjects", subject, "versions", number or "latest"], StoredVersion, deleted=deleted)
 
+    def versions(self, subject: str) -> list[int]:
+        return self.call("GET", ["subjects", subject, "versions"], list[int])
+
     def with_id(self, number: int, subject: str = "") -> StoredSchema:
         """Each context has its own ids. The registry takes the context from the subject."""
         return self.call("GET", ["schemas", "ids", number], StoredSchema, subject=subject)
+
+    def uses(self, number: int, subject: str) -> list[tuple[str, int]]:
+        """Return each subject and version with the schema of `with_id`, also deleted ones."""
+        found = self.call("GET", ["schemas", "ids", number, "versions"], list[_Use], subject=subject, deleted=True)
+        return [(use.subject, use.version) for use in found]
 
     def id_of(self, guid: UUID) -> tuple[int, str] | None:
         """Return an id of this schema with its context, or None if the registry lacks the schema."""

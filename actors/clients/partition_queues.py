@@ -11,7 +11,7 @@ from ..kernel import Context
 from ..messages.envelope import Partition, TopicName
 from .leadership_cache import LeadershipCache
 from .partition_queue import PartitionQueue
-from .partitioner import positive_hash
+from .partitioner import HASHES
 from .producer_callbacks import ProducerSettings
 from .record_columns import RecordColumns
 
@@ -51,15 +51,19 @@ class PartitionQueues:
         be known.
         """
         _, partition_queues = self._topics[topic]
+        partitioner = self._settings.partitioner
         if all(rows.keys):
-            yield from _by_key(rows, partition_queues)
+            yield from _by_key(rows, partition_queues, partitioner)
             return
         start = 0
-        for keyed, run in groupby([key is not None for key in rows.keys]):
+        no_keys = (None, b"") if partitioner == "consistent_random" else (None,)
+        for keyed, run in groupby([key not in no_keys for key in rows.keys]):
             stop = start + len(list(run))
             part = rows.part(start, stop)
             yield from (
-                _by_key(part, partition_queues) if keyed else self._without_key(topic, part, partition_queues, ctx)
+                _by_key(part, partition_queues, partitioner)
+                if keyed
+                else self._without_key(topic, part, partition_queues, ctx)
             )
             start = stop
 
@@ -105,11 +109,11 @@ class PartitionQueues:
         return partition_queue
 
 
-def _by_key(rows: RecordColumns, partition_queues: list[PartitionQueue]) -> Iterator[RoutedRecords]:
+def _by_key(rows: RecordColumns, partition_queues: list[PartitionQueue], partitioner: str) -> Iterator[RoutedRecords]:
     """Yield the records of each partition, in the order in which the partitions first appear."""
     count = len(partition_queues)
     places: defaultdict[int, list[int]] = defaultdict(list)
-    for place, number in enumerate(map(positive_hash, cast("Sequence[bytes]", rows.keys))):
+    for place, number in enumerate(map(HASHES[partitioner], cast("Sequence[bytes]", rows.keys))):
         places[number % count].append(place)
     for index, chosen in places.items():
         yield RoutedRecords(partition_queues[index], rows.pick(chosen))

@@ -1,6 +1,9 @@
-"""Selects the partition of a key with murmur2, as Kafka's Java client does, so that all clients agree."""
+"""Selects the partition of a key: with murmur2, as Kafka's Java client does, or with CRC32, as librdkafka does."""
 
 from __future__ import annotations
+
+from collections.abc import Callable
+from zlib import crc32
 
 MAX_HASHES = 65_536  # bounds the memory for remembered keys
 
@@ -38,6 +41,9 @@ class _Hashes(dict[bytes, int]):
 
 positive_hash = _Hashes().__getitem__
 """Kafka's `toPositive(murmur2(key))`."""
+
+HASHES: dict[str, Callable[[bytes], int]] = {"murmur2_random": positive_hash, "consistent_random": crc32}
+"""The partitioners, by librdkafka's names. The second one treats an empty key like a missing one."""
 
 
 def partition_of(key: bytes, partitions: int) -> int:

@@ -11,6 +11,7 @@ from ...storage.limits import MAX_BATCH
 from ...storage.records.compression import NO_COMPRESSION, ZSTD
 from ..kernel import Millis
 from .commands import Failure
+from .partitioner import HASHES
 
 MAX_REQUEST = 1 << 20
 """The size limit in bytes of one `Produce` request and of one batch. A larger record travels alone."""
@@ -31,6 +32,7 @@ class ProducerSettings(msgspec.Struct, frozen=True):
     max_record_bytes: int = MAX_REQUEST  # before compression; Kafka's max.request.size
     transactional_id: str = ""
     transaction_timeout_ms: int = 60_000
+    partitioner: str = "murmur2_random"
 
     @property
     def numbered(self) -> bool:
@@ -42,6 +44,8 @@ class ProducerSettings(msgspec.Struct, frozen=True):
             raise ValueError(f"acks is -1 (all), 1 or 0, not {self.acks}")
         if self.transactional_id and not (self.acks == -1 and self.idempotent):
             raise ValueError("a producer with a transactional id needs acks='all' and idempotent=True")
+        if self.partitioner not in HASHES:
+            raise ValueError(f"partitioner is one of {', '.join(HASHES)}, not {self.partitioner!r}")
         if not 1 <= self.batch_bytes <= MAX_REQUEST:
             raise ValueError(f"batch_bytes is 1 to {MAX_REQUEST}, not {self.batch_bytes}")
         if not 1024 <= self.max_record_bytes <= MAX_BATCH:

@@ -5,13 +5,15 @@ from __future__ import annotations
 import argparse
 from codecs import BOM_UTF8
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
+from ...client import json_records
 from ...cluster.node.registry_libraries import need_libraries
 from ...registry.formats.schema import InvalidValue
 from ...registry.framing import ID_HEADERS, Decoder, encoder
-from . import json_events
 from .output import say
+from .record_search import Unframe
 from .registry_options import registry_of
 
 if TYPE_CHECKING:
@@ -22,8 +24,8 @@ WARNINGS = 10  # about records that only look framed
 
 def decoding(
     arguments: argparse.Namespace, line: Callable[[ConsumerRecord], bytes]
-) -> Callable[[ConsumerRecord], bytes]:
-    """Return a function like `line` that shows framed keys and values as JSON."""
+) -> tuple[Callable[[ConsumerRecord], bytes], Unframe]:
+    """Return a function like `line` that shows framed keys and values as JSON, and the function for a search."""
     need_libraries()
     registry = registry_of(arguments)
     registry.call("GET", ["schemas", "types"], list[str])  # a wrong URL is refused before a group moves on
@@ -33,10 +35,9 @@ def decoding(
     def decoded_line(record: ConsumerRecord) -> bytes:
         nonlocal warned
         ids, parts = {}, {"key": record.key, "value": record.value}
-        headers = dict(record.headers)
-        for name, data in parts.items():
+        for name in parts:
             try:
-                if found := decoder.decode(data, headers.get(ID_HEADERS[name]), f"{record.topic}-{name}"):
+                if found := decoder.decode_part(record, name):
                     ids[name], parts[name] = found
             except InvalidValue as error:
                 warned += 1
@@ -45,9 +46,18 @@ def decoding(
                     last = "; further such records get no warning" if warned == WARNINGS else ""
                     say(f"the {name} at {place} is shown as it is: {str(error).rstrip('.')}{last}")
         record = record._replace(key=parts["key"], value=parts["value"])
-        return json_events.encode(record, ids) if arguments.json else line(record)
+        return json_records.encode(record, ids) if arguments.json else line(record)
 
-    return decoded_line
+    return decoded_line, partial(unframed, decoder)
+
+
+def unframed(decoder: Decoder, record: ConsumerRecord, part: str) -> bytes | None:
+    """Return the JSON of the "key" or the "value", or None if it has no schema that fits."""
+    try:
+        found = decoder.decode_part(record, part)
+    except InvalidValue:
+        return None
+    return found and found[1]
 
 
 class Framer:
@@ -59,14 +69,14 @@ class Framer:
         wanted = {"key": (arguments.key_schema, None), "value": (arguments.schema, arguments.schema_version)}
         self.encoders = {name: encoder(registry, *which) for name, which in wanted.items() if which[0] is not None}
 
-    def framed(self, given: json_events.ParsedRecord, number: int) -> json_events.ParsedRecord:
+    def framed(self, given: json_records.ParsedRecord, number: int) -> json_records.ParsedRecord:
         """A missing key and a tombstone stay as they are. A header with a schema id goes, because it would win."""
         parts = {"key": given.key, "value": given.value}
         for name, encode in self.encoders.items():
             try:
                 parts[name] = None if (document := parts[name]) is None else encode(document.removeprefix(BOM_UTF8))
             except InvalidValue as error:
-                raise json_events.NoEvent(f"the {name} of line {number} does not fit its schema: {error}") from None
+                raise json_records.NoEvent(f"the {name} of line {number} does not fit its schema: {error}") from None
         stale = {ID_HEADERS[name] for name in self.encoders}
         headers = [header for header in given.headers if header[0] not in stale]
         return given._replace(key=parts["key"], value=parts["value"], headers=headers)

@@ -1,5 +1,6 @@
 """Prints results: aligned columns, a table with lines on a terminal, or JSON; and errors as one sentence."""
 
+import re
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -57,6 +58,7 @@ def counted(count: int, what: str) -> str:
 def say(error: Exception | str) -> None:
     """Print one sentence on standard error."""
     text = " ".join(str(error).split()) or type(error).__name__
+    text = re.sub(r"[\0-\x1f\x7f-\x9f]", lambda found: repr(found[0])[1:-1], text)  # a terminal would obey them
     first, blank, rest = text.partition(" ")
     # sentences of the cluster begin with a capital letter, but follow `barnabas: ` here
     if first.istitle() and first not in _NAMES:

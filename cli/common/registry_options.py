@@ -63,6 +63,12 @@ def registry_of(arguments: argparse.Namespace) -> "RestClient":
     return client
 
 
+def registry_if_any(arguments: argparse.Namespace) -> "RestClient | None":
+    """Like `registry_of`, but return None if nothing names a registry and the cluster has none that is known."""
+    named = registry_option(arguments) or (arguments.data is None and os.environ.get(REGISTRY))
+    return registry_of(arguments) if named or (not elsewhere(arguments) and running(arguments).registry) else None
+
+
 def _secure(client: "RestClient", arguments: argparse.Namespace) -> None:
     """Give the client its authorities and its login. A data directory has both, but only for its own registry."""
     import ssl

@@ -20,6 +20,8 @@ def register(commands: Commands) -> None:
             barnabas consume orders --json | barnabas produce copy --json
             barnabas consume orders --group billing                      as a member of a group
             barnabas consume orders --decode                             Avro or Protobuf as JSON
+            barnabas consume orders --from-beginning --to-end --key 4711
+            barnabas consume orders --since 1d --header source=web --decode --grep ink
         """,
         notes="A FORMAT has {topic}, {partition}, {offset}, {timestamp} (milliseconds since 1970), {time}, {key},\n"
         "{value} and {headers} in it; \\t and \\n are a tab and a new line.",
@@ -52,6 +54,12 @@ def register(commands: Commands) -> None:
         metavar="GROUP",
         help="join this group and continue at its committed offsets (a new group starts with new records)",
     )
+    search = consume.add_argument_group("search (a record must fit all that is given)")
+    search.add_argument("--key", metavar="TEXT", help="only records with this key")
+    search.add_argument(
+        "--header", action="append", default=[], metavar="NAME[=VALUE]", help="only with this header; may be repeated"
+    )
+    search.add_argument("--grep", metavar="TEXT", help="only with this text in the value; with --decode, in its JSON")
     end = consume.add_argument_group("when to end")
     end.add_argument("--to-end", action="store_true", help="end after the last record that exists at the start")
     end.add_argument("--max-messages", "-n", type=positive, metavar="N", help="end after this many records")

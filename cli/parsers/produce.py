@@ -57,6 +57,12 @@ def register(commands: Commands) -> None:
         action="store_true",
         help="with --json: write each record to the partition in its JSON object",
     )
+    what.add_argument(
+        "--partitioner",
+        choices=("murmur2_random", "consistent_random"),
+        default="murmur2_random",
+        help="the hash of keys: that of Kafka's Java client (default), or CRC32 as in librdkafka and confluent-kafka",
+    )
     schemas = produce.add_argument_group("schemas of the registry")
     schemas.add_argument(
         "--schema", type=subject_name, metavar="SUBJECT", help="each value is JSON; write it with this subject's schema"

@@ -1,13 +1,13 @@
 """The options of `topic`."""
 
 from ..common.arguments import Commands, add_cluster, add_json, positive, seconds
-from . import on_demand, topic_changes
+from . import on_demand, topic_changes, topic_dumps
 
 _ABOUT_RATES = "SIZE is that of the leader's log. RECORDS/S is the mean of the last minute, by the records' timestamps."
 
 
 def register(commands: Commands) -> None:
-    verbs = commands.add_group("topic", help="create, list, describe, alter and delete topics")
+    verbs = commands.add_group("topic", help="create, list, describe, alter, dump, load and delete topics")
 
     create = verbs.add_parser(
         "create",
@@ -66,6 +66,7 @@ def register(commands: Commands) -> None:
     delete.set_defaults(run=on_demand("topics", "run_delete"))
 
     topic_changes.register(verbs)
+    topic_dumps.register(verbs)
     for verb in (create, listing, describe, delete):
         add_cluster(verb)
         verb.add_argument("--timeout", type=seconds, default=15.0, metavar="SECONDS", help="default: 15")

@@ -149,6 +149,7 @@ class ConsumerCore(RebalanceHandling):
         self._next_position = -1  # the position after the current chunk
         self._paused: set[TopicPartition] = set()
         self._generation = 0
+        self._saw_transactions = False
         names = [topics] if isinstance(topics, str) else list(topics or ())
         self._topics = None if group is not None and pattern else set(names)  # None: any topic may match
         if group is not None:
@@ -225,6 +226,13 @@ class ConsumerCore(RebalanceHandling):
         with self._changed:
             place = self._fetch_buffer.partitions.get(TopicPartition(topic, partition))
             return -1 if place is None else place.hw
+
+    @property
+    def saw_transactions(self) -> bool:
+        """Whether some of the records so far were written in transactions. Without isolation="committed", they may be
+        aborted ones.
+        """
+        return self._saw_transactions
 
     # --- Taking records ---
 
@@ -324,7 +332,9 @@ class ConsumerCore(RebalanceHandling):
                 break
             fields = zip(repeat(topic), repeat(partition), offsets, timestamps, keys, values, headers, strict=False)
             records: Iterable[ConsumerRecord] = map(_new_record, fields)
-            if parse_header(data).base_offset < chunk.first:
+            header = parse_header(data)
+            self._saw_transactions |= header.is_transactional
+            if header.base_offset < chunk.first:
                 records = (record for record in records if record.offset >= chunk.first)
             self._ready.extend(records)
         if not self._ready:

@@ -58,6 +58,8 @@ class ProducerCore(ClientCore):
     transactional_id     the producer writes only in transactions, and fences all earlier producers with this id
     transaction_timeout_ms
                          the cluster aborts a transaction that is open for longer
+    partitioner          how a key selects its partition: "murmur2_random" as in Kafka's Java client, or
+                         "consistent_random" (CRC32) as in librdkafka and confluent-kafka
     """
 
     def __init__(
@@ -80,6 +82,7 @@ class ProducerCore(ClientCore):
         runtime: Runtime | None = None,
         transactional_id: str = "",
         transaction_timeout_ms: int = 60_000,
+        partitioner: str = "murmur2_random",
     ) -> None:
         if acks not in _ACKS:
             raise ValueError(f"acks is 'all', 1 or 0, not {acks!r}")
@@ -100,6 +103,7 @@ class ProducerCore(ClientCore):
             compression=COMPRESSIONS[compression],
             transactional_id=transactional_id,
             transaction_timeout_ms=transaction_timeout_ms,
+            partitioner=partitioner,
         )
         access = chosen_access(bootstrap, access)
         places = endpoints(access.bootstrap)

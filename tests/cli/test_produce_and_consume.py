@@ -18,7 +18,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas import Cluster
+from barnabas import Cluster, Producer
 from barnabas.cli.common.json_events import decode
 from barnabas.cli.main import main
 from support.saved_text import FORMS
@@ -231,7 +231,7 @@ def test_offsets_partitions_and_ends(run: Run, topic: str) -> None:
 
     def read(*words: object) -> list[str]:
         code, out, said = run("consume", topic, *words)
-        assert (code, said) == (0, ""), said
+        assert code == 0 and (not said or (not out and "--from-beginning" in said)), said
         return sorted(out.splitlines())
 
     assert len(read("--from-beginning", "--to-end")) == 20
@@ -349,3 +349,99 @@ def on_terminal(line: str) -> str:
     os.close(terminal)
     os.waitpid(pid, 0)
     return seen.decode(errors="replace")
+
+
+# --- Search ---
+
+
+@pytest.fixture(scope="module")
+def orders(cluster: Cluster) -> str:
+    cluster.create_topic("orders", partitions=1)
+    with cluster.producer() as producer:
+        producer.send("orders", json.dumps({"name": "Zoë"}), "4711", headers=[("source", b"web"), ("source", b"a=b")])
+        producer.send("orders", "Zoë buys ink", "47110", headers={"source": b"shop", "empty": None})
+        producer.send("orders", None, "4711")
+        producer.send("orders", "ink.", "")
+        producer.send("orders", "inks")
+    return "orders"
+
+
+@pytest.mark.parametrize(
+    ("options", "offsets"),
+    [
+        (["--key", "4711"], "0 2"),
+        (["--key", ""], "3"),
+        (["--header", "source"], "0 1"),
+        (["--header", "source=web", "--header", "source=a=b"], "0"),
+        (["--header", "empty"], "1"),
+        (["--header", "empty="], ""),
+        (["--grep", "Zoë"], "0 1"),
+        (["--grep", "ink."], "3"),
+        (["--grep", "ink", "-n", "2"], "1 3"),
+        (["--grep", "Zoë", "--key", "47110", "--header", "source"], "1"),
+    ],
+)
+def test_a_search_prints_the_records_that_fit(run: Run, orders: str, options: list[str], offsets: str) -> None:
+    code, out, said = run("consume", orders, "--from-beginning", "--to-end", "--format", "{offset}", *options)
+    assert (code, out.split(), said) == (0, offsets.split(), "")
+
+
+def test_a_group_that_searches_continues_after_the_last_printed_record(run: Run, orders: str) -> None:
+    words = ("consume", orders, "--from-beginning", "--group", "searching", "--grep", "ink", "-n", 1)
+    assert [run(*words)[1], run(*words)[1]] == ["Zoë buys ink\n", "ink.\n"]
+
+
+def test_an_empty_end_names_from_beginning_only_if_the_topic_has_records(run: Run, orders: str, topic: str) -> None:
+    assert "--from-beginning" in run("consume", orders, "--to-end")[2]
+    assert run("consume", topic, "--to-end") == (0, "", "")
+
+
+# --- Copies ---
+
+
+def test_keys_go_where_librdkafka_puts_them_and_a_copy_that_moves_them_says_so(run: Run, cluster: Cluster) -> None:
+    import confluent_kafka
+
+    def partitions(topic: str) -> dict[bytes | None, set[int]]:
+        records = cluster.records(topic)
+        return {key: {record.partition for record in records if record.key == key} for key in set(keys)}
+
+    keys = [*(b"key %d" % number for number in range(30)), b"\xff\0", *[b"", None] * 12]
+    for name in ("theirs", "moved", "ours"):
+        cluster.create_topic(name, partitions=5)
+    producer = confluent_kafka.Producer({"bootstrap.servers": cluster.kafka, "sticky.partitioning.linger.ms": 0})
+    for key in keys:
+        producer.produce("theirs", b"x", key)
+    assert producer.flush(30) == 0
+    del producer
+    theirs = partitions("theirs")
+    lines = run("consume", "theirs", "--from-beginning", "--to-end", "--json")[1].splitlines()
+    keyed = "\n".join(line for line in lines if json.loads(line).get("key", True)).encode()
+
+    [warning, _] = run("produce", "moved", "--json", given=keyed)[2].splitlines()
+    assert "--keep-partitions" in warning and "--partitioner consistent_random" in warning
+    assert run("produce", "ours", "--json", "--partitioner", "consistent_random", given=keyed)[2].count("\n") == 1
+    with Producer(cluster.access, partitioner="consistent_random", linger_ms=0) as ours:
+        for key in [b"", b"", None, None]:
+            ours.send("ours", b"x", key).result()
+    found = partitions("ours")
+    for spread in (theirs, found):
+        assert len(spread.pop(b"")) > 1 and len(spread.pop(None)) > 1
+    assert found == theirs
+
+
+@pytest.mark.parametrize(
+    ("line", "named", "remedy"),
+    [
+        (b'{"timestamp": 1000000000000}', "--time 0s", ["--time", "0s"]),
+        (b'{"value": {"n": 1}, "value_schema_id": 1}', "--schema SUBJECT", None),
+        (b'{"key": 1, "key_schema_id": 1}', "--key-schema SUBJECT", None),
+        (b'{"key": "ada", "partition": 7}', "at least 8 partitions", ["--partition", "0"]),
+    ],
+)
+def test_a_copy_that_differs_gets_one_warning(run: Run, cluster: Cluster, line, named, remedy) -> None:
+    cluster.create_topic(name := f"copy-{line.hex()}", partitions=1)
+    code, _, said = run("produce", name, "--json", given=b"\n".join([line] * 3))
+    assert (code, said.count(named), said.splitlines()[1:]) == (0, 1, [f"3 records written to {name}"])
+    if remedy:
+        assert run("produce", name, "--json", *remedy, given=line)[2] == f"1 record written to {name}\n"

@@ -64,12 +64,14 @@ SAMPLES = {
     "simulation/schedule.py": (Schedule.read, SCHEDULE.replace('"found":"', f'"found":"{WORD}')),
 }
 WITHOUT_SAMPLE = {
+    "cluster/dumps/loading.py",  # tests/cli/test_topic_dumps.py gives it all forms
     "cli/produce.py",  # tests/cli/test_produce_and_consume.py gives it all forms
     "cluster/config/toml_files.py",  # reads for other modules
 }
 OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
     *("cli/security/users", "cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
+    "cli/topic_dumps",  # only writes
     *("cluster/container/container_data", "cluster/launch/start_topics", "cluster/launch/first_user"),
     *("testing/container", "testing/shake/runs", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),

@@ -1,0 +1,54 @@
+"""Says on standard error when the output of `consume` may not be what the user wants, and names the option."""
+
+from __future__ import annotations
+
+import argparse
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from ..client.errors import BarnabasError
+from .common.output import say
+
+if TYPE_CHECKING:
+    from ..client import Consumer, ConsumerRecord
+
+SAMPLE = 10_000  # records that are examined for frames; more would slow down a long output
+PATIENCE = 1.0  # seconds; a hint must not delay the end
+
+
+class Hints:
+    """Each hint comes once."""
+
+    def __init__(self, arguments: argparse.Namespace, consumer: Consumer) -> None:
+        self._arguments, self._consumer = arguments, consumer
+        self._read = 0
+        self._about_frames = not arguments.decode
+        self._about_aborts = arguments.json and arguments.isolation == "uncommitted"
+
+    def see(self, records: list[ConsumerRecord]) -> None:
+        if self._about_frames and self._read < SAMPLE and any(map(_looks_framed, records)):
+            self._about_frames = False
+            say("values seem to have a schema id; --decode shows and searches them as JSON")
+        if self._about_aborts and self._consumer.saw_transactions:
+            self._about_aborts = False
+            say(
+                "the topic has transactions, and a copy of this output would turn aborted records into real ones; "
+                "--isolation committed leaves them out"
+            )
+        self._read += len(records)
+
+    def end(self) -> None:
+        given = self._arguments
+        if self._read or given.from_beginning or (given.offset, given.since, given.group) != (None, None, None):
+            return
+        with suppress(BarnabasError):
+            places = self._consumer.assignment()
+            if self._consumer.beginning_offsets(places, PATIENCE) != self._consumer.end_offsets(places, PATIENCE):
+                say(f"no new record has arrived; --from-beginning also reads those that {given.topic} has already")
+
+
+def _looks_framed(record: ConsumerRecord) -> bool:
+    """A guess without `registry/framing.py`, whose import is slow. Real ids are small, unlike most binary numbers."""
+    value = record.value or b""
+    has_prefix = len(value) >= 5 and value[:2] == b"\0\0" and any(value[2:5])
+    return has_prefix or any(name == "__value_schema_id" for name, _ in record.headers)
