@@ -54,9 +54,9 @@ def run_describe(arguments: argparse.Namespace) -> int:
 
 
 def run_reset(arguments: argparse.Namespace) -> int:
-    to = _where(arguments.to)
+    to = reset_position(arguments.to)
     with admin_of(arguments) as admin:
-        places = _places(admin, arguments.topic, arguments.timeout) if arguments.topic else None
+        places = named_places(admin, arguments.topic, arguments.timeout) if arguments.topic else None
         before = admin.group_offsets(arguments.group, timeout=arguments.timeout)
         after = admin.plan_reset(arguments.group, to, places, timeout=arguments.timeout)
         if not arguments.dry_run:
@@ -78,7 +78,7 @@ def run_delete(arguments: argparse.Namespace) -> int:
             admin.delete_group(arguments.group, timeout=arguments.timeout)
             print(f"deleted group {arguments.group}")
             return 0
-        places = _places(admin, arguments.topic, arguments.timeout)
+        places = named_places(admin, arguments.topic, arguments.timeout)
         admin.delete_group_offsets(arguments.group, places, timeout=arguments.timeout)
     print(f"group {arguments.group} no longer has offsets of {', '.join(arguments.topic)}")
     return 0
@@ -87,7 +87,7 @@ def run_delete(arguments: argparse.Namespace) -> int:
 # --- What is meant ---
 
 
-def _where(text: str) -> "Where":
+def reset_position(text: str) -> "Where":
     if text in {"earliest", "latest"}:
         return text
     if text.isascii() and text.isdecimal():
@@ -98,7 +98,7 @@ def _where(text: str) -> "Where":
         raise WrongUsage(f"--to takes earliest, latest, an offset, {EXPECTED}, not `{text}`") from None
 
 
-def _places(admin: "Admin", topics: Sequence[str], timeout: float) -> list[tuple[str, int]]:
+def named_places(admin: "Admin", topics: Sequence[str], timeout: float) -> list[tuple[str, int]]:
     """Return the partitions that `orders` or `orders:3` names."""
     places: dict[tuple[str, int], None] = {}
     for text in topics:

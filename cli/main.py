@@ -32,13 +32,13 @@ TRACEBACK = "BARNABAS_TRACEBACK"
 _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "transactions", "schemas",
     "delete_records", "users", "acls", "quotas", "access", "brokers", "controllers", "reassign", "elections", "events",
-    "health", "explain", "trace", "dashboard", "chaos", "doctor", "verify", "simulate", "demo", "learn", "bench",
-    "completion",
+    "health", "explain", "trace", "dashboard", "console", "chaos", "doctor", "verify", "simulate", "demo", "learn",
+    "bench", "completion",
 )  # fmt: skip
 _HEADINGS = {
     "start here": ("demo", "up", "run", "down", "learn"),
     "topics and records": ("topic", "produce", "consume", "group", "transaction", "schema", "delete-records"),
-    "watch a cluster": ("dashboard", "health", "ps", "events", "explain", "trace"),
+    "watch a cluster": ("dashboard", "console", "health", "ps", "events", "explain", "trace"),
     "test with faults": ("kill", "restart", "chaos", "doctor", "simulate", "bench"),
     "operate a cluster": (
         "cluster", "node", "container", "broker", "controller", "reassign", "elect-leaders", "verify",

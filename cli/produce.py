@@ -82,7 +82,7 @@ class _News:
 
 
 def run_produce(arguments: argparse.Namespace) -> int:
-    headers = _headers(arguments)
+    headers = parse_headers(arguments.header)
     if arguments.keep_partitions and not arguments.json:
         raise WrongUsage("--keep-partitions needs --json: only JSON objects name a partition")
     if arguments.keep_partitions and arguments.partition is not None:
@@ -144,9 +144,9 @@ def _check_schema_options(arguments: argparse.Namespace) -> None:
         raise WrongUsage("--key-schema needs keys: give --key, --key-separator or --json")
 
 
-def _headers(arguments: argparse.Namespace) -> list[tuple[str, bytes | None]]:
+def parse_headers(texts: list[str]) -> list[tuple[str, bytes | None]]:
     found: list[tuple[str, bytes | None]] = []
-    for text in arguments.header:
+    for text in texts:
         name, equals, value = text.partition("=")
         if not equals or not name:
             raise WrongUsage(f"--header takes NAME=VALUE, not `{text}`")

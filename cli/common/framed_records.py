@@ -1,4 +1,4 @@
-"""The work of `consume --decode` and `produce --schema`. Commands import it only for these options."""
+"""The work of `consume --decode`, `produce --schema` and the console. Commands import it only when they need it."""
 
 from __future__ import annotations
 
@@ -32,23 +32,33 @@ def decoding(
     decoder = Decoder(registry)
     warned = 0
 
-    def decoded_line(record: ConsumerRecord) -> bytes:
+    def warn(record: ConsumerRecord, name: str, error: InvalidValue) -> None:
         nonlocal warned
-        ids, parts = {}, {"key": record.key, "value": record.value}
-        for name in parts:
-            try:
-                if found := decoder.decode_part(record, name):
-                    ids[name], parts[name] = found
-            except InvalidValue as error:
-                warned += 1
-                if warned <= WARNINGS:
-                    place = f"offset {record.offset} of partition {record.partition}"
-                    last = "; further such records get no warning" if warned == WARNINGS else ""
-                    say(f"the {name} at {place} is shown as it is: {str(error).rstrip('.')}{last}")
-        record = record._replace(key=parts["key"], value=parts["value"])
+        warned += 1
+        if warned <= WARNINGS:
+            place = f"offset {record.offset} of partition {record.partition}"
+            last = "; further such records get no warning" if warned == WARNINGS else ""
+            say(f"the {name} at {place} is shown as it is: {str(error).rstrip('.')}{last}")
+
+    def decoded_line(record: ConsumerRecord) -> bytes:
+        record, ids = decoded_record(decoder, record, partial(warn, record))
         return json_records.encode(record, ids) if arguments.json else line(record)
 
     return decoded_line, partial(unframed, decoder)
+
+
+def decoded_record(
+    decoder: Decoder, record: ConsumerRecord, on_invalid: Callable[[str, InvalidValue], None]
+) -> tuple[ConsumerRecord, dict[str, int]]:
+    """Return the record with JSON for a framed "key" or "value", and the schema ids of these."""
+    ids, parts = {}, {"key": record.key, "value": record.value}
+    for name in parts:
+        try:
+            if found := decoder.decode_part(record, name):
+                ids[name], parts[name] = found
+        except InvalidValue as error:
+            on_invalid(name, error)
+    return record._replace(key=parts["key"], value=parts["value"]), ids
 
 
 def unframed(decoder: Decoder, record: ConsumerRecord, part: str) -> bytes | None:

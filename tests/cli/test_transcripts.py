@@ -52,6 +52,7 @@ NOT_PLAYED = {
     "barnabas chaos slow",
     "barnabas chaos slow-disk",
     "barnabas chaos wipe",
+    "barnabas console",
     "barnabas container",
     "barnabas run",
 }

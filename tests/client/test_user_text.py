@@ -71,6 +71,7 @@ WITHOUT_SAMPLE = {
 OWN_FILES = (
     *("actors/", "bench/", "storage/", "cli/learn/", "cli/chaos/members", "cli/chaos/run", "cli/chaos/workload"),
     *("cli/security/users", "cli/clusters", "cli/dashboard/terminal", "cli/demo", "cli/main", "cli/run"),
+    "cli/console/site",
     "cli/topic_dumps",  # only writes
     *("cluster/container/container_data", "cluster/launch/start_topics", "cluster/launch/first_user"),
     *("testing/container", "testing/shake/runs", "client/user_text"),
