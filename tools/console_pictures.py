@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import cycle, product
 from pathlib import Path
@@ -122,9 +123,9 @@ def main(directory: str | None = None, topics: str = "0") -> None:
         cluster.restart(2)
         cluster.await_isr("flights")
         if int(topics):
-            with cluster.admin() as admin:
-                for number in range(int(topics)):
-                    admin.create_topic(f"tenant-{number:04}.orders.events", 1, 1, {"durability": "os"})
+            with cluster.admin() as admin, ThreadPoolExecutor(50) as pool:
+                names = (f"tenant-{number:04}.orders.events" for number in range(int(topics)))
+                list(pool.map(lambda name: admin.create_topic(name, 1, 1, {"durability": "os"}, 120), names))
             pictures(browser, url, LISTS | {"records": PAGES["records"]}, Path(directory, "many"))
         show(browser, url)
         cluster.stop()

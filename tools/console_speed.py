@@ -56,15 +56,16 @@ def search(url: str, query: str, console: psutil.Process) -> None:
 
 
 def main(records: str = "5000000") -> None:
+    """The first two searches can skip all batches. The last one finds its bytes in longer keys of many."""
     with Cluster(brokers=3, registry=True) as cluster:
-        cluster.create_topic("flights", 6)
+        cluster.create_topic("flights", 6, configs={"durability": "os"})
         with cluster.producer() as producer:
             rows = islice(cycle(map(tuple, flights(20_000))), int(records))
             while part := [(key, value) for key, value in islice(rows, 20_000)]:
                 producer.send_many("flights", part)
         with console_process("--data", cluster.directory) as (url, process):
             first_pages(url, psutil.Process(process.pid))
-            for query in ("key=none", "text=none"):
+            for query in ("key=none", "text=none", "key=N1422"):
                 search(url, query, psutil.Process(process.pid))
             [peak] = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text())
             print(f"most memory of the console: {int(peak) * 1024 / 1e6:.0f} MB")

@@ -31,6 +31,13 @@ class Search:
             self._headers.append((name, os.fsencode(value) if equals else None))
         self.is_selective = key is not None or bool(headers or text)
 
+    def may_fit(self, body: bytes, *, decodes: bool) -> bool:
+        """Return False if the unparsed records of a batch lack the bytes that one of them would need to fit."""
+        if not all(name.encode(errors="replace") in body and (value or b"") in body for name, value in self._headers):
+            return False
+        has_text = not self._texts or any(text in body for text in self._texts)
+        return decodes or (has_text and (self._key or b"") in body)
+
     def found(self, records: list[ConsumerRecord], unframe: Unframe | None) -> list[ConsumerRecord]:
         """Return the records that fit. With `unframe`, keys and values that have a schema count as their JSON."""
 

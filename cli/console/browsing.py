@@ -2,6 +2,7 @@
 
 The browser asks for each slice, so a search ends when the user stops it or leaves. A log can only be read forwards, so
 going back means reading windows of offsets, each before the last one. Windows grow while they find little.
+Batches without the searched bytes are not parsed.
 """
 
 from __future__ import annotations
@@ -13,9 +14,12 @@ from collections.abc import Mapping
 from functools import partial
 from time import thread_time
 
-from ...client import Consumer, ConsumerRecord
+from ...client import ConsumerRecord
 from ...client.errors import UnknownTopic
-from ...client.offset_ranges import range_consumer, read_ranges
+from ...client.offset_ranges import RangeConsumer
+from ...storage.disk.interface import Buffer
+from ...storage.records.batch import HEADER_SIZE, InvalidBatch, long_varint, parse_header
+from ...storage.records.compression import decompress
 from ...transport.clock import monotonic
 from ..common.framed_records import unframed
 from ..common.record_search import Search
@@ -59,7 +63,7 @@ class Browsing:
         self.notes = [f"Partition {each.index} has no leader, and is left out." for each in chosen if each.leader < 0]
         self._places = [(self.topic, each.index) for each in chosen if each.leader >= 0]
         isolation = "uncommitted" if form["uncommitted"] else "committed"
-        self._consumer = partial(range_consumer, sources.access, self.topic, len(partitions), isolation)
+        self._consumer = partial(RangeConsumer, sources.access, self.topic, len(partitions), isolation)
 
         written = sources.admin.list_offsets(self._places, "latest", PATIENCE)
         with self._consumer() as consumer:
@@ -74,6 +78,7 @@ class Browsing:
         is_small = logs and sum(log.size / max(1, log.end - log.start) for log in logs) * PAGE < SLICE_BYTES / 16
         window = PAGE if is_small else PAGE // len(partitions) + 1
         self._backwards = {index: _Partition(offsets, window) for index, offsets in ranges.items()}
+        self._saw_frames = False
         self._ready: list[ConsumerRecord] = []
         self._exported = ranges
         self._tail = ends
@@ -123,11 +128,11 @@ class Browsing:
             found, self._exported = self._forwards(consumer, self._exported)
         return found
 
-    def _ends(self, consumer: Consumer) -> dict[int, int]:
+    def _ends(self, consumer: RangeConsumer) -> dict[int, int]:
         ends = {place.partition: end for place, end in consumer.end_offsets(self._places, PATIENCE).items()}
         return ends if self._until is None else self._offsets_at(consumer, self._until, ends)
 
-    def _offsets_at(self, consumer: Consumer, time: int, ends: Mapping[int, int]) -> dict[int, int]:
+    def _offsets_at(self, consumer: RangeConsumer, time: int, ends: Mapping[int, int]) -> dict[int, int]:
         if time > 0:
             found = consumer.offsets_for_times(dict.fromkeys(self._places, as_datetime(time)), PATIENCE)
         else:
@@ -137,15 +142,28 @@ class Browsing:
     def _found(self, records: list[ConsumerRecord]) -> list[ConsumerRecord]:
         return self._search.found(records, partial(unframed, self.decoder) if self.decoder else None)
 
-    def _read_windows(self, consumer: Consumer, partitions: Mapping[int, _Partition]) -> None:
+    def _read_windows(self, consumer: RangeConsumer, partitions: Mapping[int, _Partition]) -> None:
         windows = {index: each.unread[-each.window :] for index, each in partitions.items()}
         found: dict[int, deque[ConsumerRecord]] = {index: deque(maxlen=PAGE) for index in windows}
-        oldest: dict[int, int] = {}
+        oldest: dict[int, float] = {}
         size, seconds = 1, 1e-6
-        for records in read_ranges(consumer, self.topic, windows, PATIENCE):
-            size += _size(records)
-            for record in records if len(oldest) < len(windows) else ():
-                oldest.setdefault(record.partition, record.timestamp)
+
+        def wants(index: int, batch: Buffer) -> bool:
+            nonlocal size
+            header = parse_header(batch)
+            try:
+                body = bytes(batch[HEADER_SIZE:])
+                body = decompress(body, header.compression) if header.compression else body
+                decodes = self.decoder is not None and (self._saw_frames or _may_have_frames(body))
+            except (InvalidBatch, IndexError):
+                return True  # the consumer reports it
+            size += len(body) * min(header.count, len(windows[index])) // header.count
+            oldest[index] = min(oldest.get(index, math.inf), header.max_timestamp)
+            return partitions[index].reached == math.inf or self._search.may_fit(body, decodes=decodes)
+
+        for records in consumer.read(windows, PATIENCE, wants):
+            oldest[records[0].partition] = min(oldest.get(records[0].partition, math.inf), records[0].timestamp)
+            self._saw_frames = self._saw_frames or any(map(_begins_with_zero, records[-PAGE:]))
             began = thread_time()
             for record in self._found(records):
                 found[record.partition].append(record)
@@ -160,10 +178,12 @@ class Browsing:
             each.unread = range(each.unread.start, first)
             each.window = max(1, min(width, each.window * SLICE_BYTES // size))
 
-    def _forwards(self, consumer: Consumer, ranges: dict[int, range]) -> tuple[list[ConsumerRecord], dict[int, range]]:
+    def _forwards(
+        self, consumer: RangeConsumer, ranges: dict[int, range]
+    ) -> tuple[list[ConsumerRecord], dict[int, range]]:
         """Return the records of a slice, and the ranges that remain."""
         found, left, size, deadline = [], dict(ranges), 0, monotonic() + SLICE
-        for records in read_ranges(consumer, self.topic, ranges, PATIENCE):
+        for records in consumer.read(ranges, PATIENCE):
             found += (fitting := self._found(records))
             size += _size(fitting)
             for index, offset in {record.partition: record.offset for record in records}.items():
@@ -171,6 +191,18 @@ class Browsing:
             if size > SLICE_BYTES or monotonic() > deadline:
                 return found, left
         return found, {index: range(offsets.stop, offsets.stop) for index, offsets in left.items()}
+
+
+def _may_have_frames(body: bytes) -> bool:
+    """Look for a schema id in a header, or for the start of a frame whose id is below 131,072. Between records these
+    bytes stand only at the start of a batch. Larger ids are noticed in the first window, which is always parsed.
+    """
+    start = long_varint(body, 0)[1] + 3
+    return body.find(b"\0\0\0", start) >= 0 or body.find(b"\0\0\1", start) >= 0 or b"_schema_id" in body
+
+
+def _begins_with_zero(record: ConsumerRecord) -> bool:
+    return b"\0" in ((record.key or b"")[:1], (record.value or b"")[:1])
 
 
 def _size(records: list[ConsumerRecord]) -> int:

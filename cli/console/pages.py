@@ -13,7 +13,7 @@ import msgspec
 from ...client import ConsumerRecord
 from ...client.errors import BarnabasError, OffsetOutOfRange, Refused, UnknownGroup
 from ...client.group_admin import total_lag
-from ...client.offset_ranges import range_consumer, read_ranges
+from ...client.offset_ranges import RangeConsumer
 from ...registry.contexts import EVERY
 from ...registry.rest_client import StoredVersion
 from ..common.configs import SOURCES
@@ -146,8 +146,8 @@ def record(sources: Sources, form: Form) -> Values:
 def stored_record(sources: Sources, form: Form) -> ConsumerRecord:
     topic, index, offset = form["topic"], form.number("partition") or 0, form.number("offset") or 0
     end = sources.admin.list_offsets([(topic, index)], "latest", PATIENCE).popitem()[1]
-    with range_consumer(sources.access, topic, index + 1, "uncommitted") as consumer:
-        for found in read_ranges(consumer, topic, {index: range(offset, min(offset + 1, end))}, PATIENCE):
+    with RangeConsumer(sources.access, topic, index + 1, "uncommitted") as consumer:
+        for found in consumer.read({index: range(offset, min(offset + 1, end))}, PATIENCE):
             return found[0]
     raise OffsetOutOfRange(f"{topic}-{index} has no record at offset {offset}")
 

@@ -113,23 +113,28 @@ class Site:
         name = form["search"] or secrets.token_hex(8)
         browsing = self._searches.get(name) if form["search"] else Browsing(self._sources, form)
         if browsing is None:
-            raise OffsetOutOfRange("this search was replaced by later ones: search again")
+            raise OffsetOutOfRange("the console has ended this search: search again")
         with self._lock:
-            self._searches.pop(name, None)
-            self._searches = dict([*self._searches.items(), (name, browsing)][-SEARCHES:])
+            others = [item for item in list(self._searches.items()) if item[0] != name]
+            self._searches = dict([*others, (name, browsing)][-SEARCHES:])
         with browsing.lock:
-            answer = {"search": name, "total": browsing.total, "notes": browsing.notes}
             if form["way"] == "export":
                 found = browsing.exported()
-                text = b"".join(_line(record, browsing.decoder) + b"\n" for record in found).decode()
-                return answer | {"text": text, "found": len(found), "unread": browsing.unexported}
-            if form["way"] == "newer":
+            elif form["way"] == "newer":
                 found = sorted(browsing.newer(), key=lambda record: record.timestamp)[::-1]
             else:
                 found = browsing.older(min(form.number("count") or PAGE, PAGE))
-            items = [shown(record, browsing.decoder, ROW_LENGTH, browsing.text) for record in found[:PAGE]]
-            answer |= {"unread": browsing.unread, "more": browsing.has_older, "found": len(found)}
-            return answer | {"html": self._render("rows", {"items": items})}
+            answer = {"search": name, "total": browsing.total, "notes": browsing.notes, "found": len(found)}
+            try:
+                if form["way"] == "export":
+                    text = b"".join(_line(record, browsing.decoder) + b"\n" for record in found).decode()
+                    return answer | {"text": text, "unread": browsing.unexported}
+                items = [shown(record, browsing.decoder, ROW_LENGTH, browsing.text) for record in found[:PAGE]]
+            except BarnabasError as error:  # of the registry
+                self._searches.pop(name, None)  # it would continue behind records that nobody has seen
+                raise BarnabasError(f"{error}; “Do not decode” needs no registry") from None
+            html = self._render("rows", {"items": items})
+            return answer | {"html": html, "unread": browsing.unread, "more": browsing.has_older}
 
 
 def _line(record: ConsumerRecord, decoder: Decoder | None) -> bytes:

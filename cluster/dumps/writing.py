@@ -11,7 +11,7 @@ import msgspec
 from ...actors.messages.admin import ConfigSource
 from ...client import Admin, ConsumerRecord, json_records
 from ...client.access import Access
-from ...client.offset_ranges import range_consumer, read_ranges
+from ...client.offset_ranges import RangeConsumer
 from ...registry import framing
 from ...registry.contexts import context_of
 from ...registry.formats.schema import InvalidValue
@@ -41,14 +41,14 @@ class DumpWriter:
         with Admin(self._access) as admin:
             partitions = len(admin.describe_topics([topic])[0].partitions)
             configs = admin.describe_configs(topic)
-            with range_consumer(self._access, topic, partitions) as consumer:
+            with RangeConsumer(self._access, topic, partitions) as consumer:
                 ends, obstacles = committed_ends(admin, consumer, topic, monotonic() + PATIENCE, PATIENCE)
                 starts = admin.list_offsets([(topic, index) for index in ends], "earliest")
                 own: dict[str, str | int] = {one.name: one.value for one in configs if one.source is ConfigSource.TOPIC}
                 yield msgspec.json.encode(TopicLine(1, topic, partitions, own))
                 yield from self._own_subjects()
                 for (_, index), start in sorted(starts.items()):
-                    for records in read_ranges(consumer, topic, {index: range(start, ends[index])}, PATIENCE):
+                    for records in consumer.read({index: range(start, ends[index])}, PATIENCE):
                         for record in records:
                             yield from self._record(record)
         for obstacle in obstacles:

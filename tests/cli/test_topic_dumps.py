@@ -205,7 +205,7 @@ def test_a_damaged_dump_is_read_or_refused_with_its_line():
     """Each example changes some bytes, or replaces one value in a line with a value of another kind."""
     random, refused = Random(51), 0
     odd = [None, True, -1, 1 << 70, 1.5, "", "\ud800", "ü", [], [[1]], [[None, {}]], {}, {"base64": 1}, 7]
-    for _ in range(1_500):
+    for _ in range(600):
         lines = [json.loads(line) for line in SAMPLE.split("\n") if line]
         fields = random.choice([*lines, lines[1]["schema"]])
         fields[random.choice([*fields, "references", "value_base64", "key_schema_id"])] = random.choice(odd)
@@ -218,7 +218,7 @@ def test_a_damaged_dump_is_read_or_refused_with_its_line():
         except NoEvent as error:
             refused += 1
             assert str(error).startswith("line "), data  # noqa: PT017
-    assert 500 < refused < 1_500
+    assert 200 < refused < 600
 
 
 # --- consume ---

@@ -19,6 +19,7 @@ from barnabas.cli.console.sources import Sources
 from barnabas.client import Access
 from barnabas.client.acls import acls_for
 from barnabas.cluster.access_files import export_access
+from barnabas.registry.framing import encoder
 from barnabas.registry.rest_client import RestClient
 from support.real_clusters import eventually
 
@@ -123,6 +124,24 @@ def test_values_are_decoded_searched_and_not_rounded(web):
         assert text in everything
     assert "proto ink" in page(key="proto") and "avro ink" in page(text='"item":"avro')
     assert page(text='"item":"avro', raw=1) == ""
+
+
+@pytest.mark.parametrize("compression", ["none", "zstd"])
+def test_only_batches_that_cannot_fit_are_skipped(web, filled, compression):
+    """The records to find lie behind the first window, each in a batch of its own."""
+    filled.create_topic(compression, 1)
+    framed = encoder(RestClient(filled.registry), "kinds-value", 1)(b'{"item": "deep"}')
+    with Producer(filled.access, compression=compression, linger_ms=0) as producer:
+        for value, key, headers in [(framed, None, ()), ("plain", "a key", ()), ("plain", None, {"name": b"1"})]:
+            producer.send(compression, value, key, headers=headers).result()
+        producer.send_many(compression, [(None, "filler")] * 200)
+    for fields, count in [
+        ({"text": '"item"'}, 1),
+        ({"text": "plain"}, 2),
+        ({"key": "a key"}, 1),
+        ({"header": "name=1"}, 1),
+    ]:
+        assert sum(answer["found"] for answer in web.slices(topic=compression, **fields)) == count, fields
 
 
 def test_an_export_has_the_lines_of_consume_with_the_oldest_first(web):
