@@ -33,7 +33,7 @@ _FAMILIES = (
     "clusters", "run", "nodes", "container", "topics", "produce", "consume", "groups", "transactions", "schemas",
     "delete_records", "users", "acls", "quotas", "access", "brokers", "controllers", "reassign", "elections", "events",
     "health", "explain", "trace", "dashboard", "console", "chaos", "doctor", "verify", "simulate", "demo", "learn",
-    "bench", "completion",
+    "bench", "backup", "completion",
 )  # fmt: skip
 _HEADINGS = {
     "start here": ("demo", "up", "run", "down", "learn"),
@@ -41,7 +41,7 @@ _HEADINGS = {
     "watch a cluster": ("dashboard", "console", "health", "ps", "events", "explain", "trace"),
     "test with faults": ("kill", "restart", "chaos", "doctor", "simulate", "bench"),
     "operate a cluster": (
-        "cluster", "node", "container", "broker", "controller", "reassign", "elect-leaders", "verify",
+        "cluster", "node", "container", "broker", "controller", "reassign", "elect-leaders", "verify", "backup",
     ),
     "security": ("user", "acl", "quota", "access"),
     "your shell": ("completion",),

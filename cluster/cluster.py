@@ -35,6 +35,7 @@ from .config.loading import ClusterConfig, load, local
 from .config.overrides import (
     Listeners,
     Topics,
+    in_one_directory,
     with_broker_configs,
     with_kafka_ports,
     with_listeners,
@@ -60,6 +61,7 @@ from .reading import Reader
 from .snapshots import Snapshot, check_usable, copy_identities, fork_config, load_into, save
 
 if TYPE_CHECKING:
+    from .backup.restore import Backup
     from .faults.protocol import ProtocolFaults, Requests
     from .faults.time_control import TimeControl
     from .workloads.status import WorkloadStatus
@@ -166,6 +168,7 @@ class Cluster(Reader):
         self._admin: Admin | None = None
         self._admin_forks = 0  # tells the process that created `_admin`: a forked child needs its own
         self._origin: Snapshot | None = None  # None: this cluster is not a fork
+        self._backup: Backup | None = None  # None: this cluster does not start from a backup
         self._passwords: dict[str, str] = {}  # of the users that `client_config` has created
 
     # --- Start and stop ---
@@ -196,7 +199,9 @@ class Cluster(Reader):
             self._formatted = prepare(config, opening=self._secure is False, held=self._ports)
             hosting = ProcessBackend if self._isolation == "process" else ThreadBackend
             self._backend = hosting(self._formatted, temporary=temporary)
-            if self._origin is None:
+            if self._backup is not None:
+                self._start_from(self._backup)
+            elif self._origin is None:
                 self._backend.start()
                 self._create_topics()
             else:
@@ -255,7 +260,7 @@ class Cluster(Reader):
             shutil.rmtree(directory, ignore_errors=True)  # the launcher removes it too, unless it was killed
 
     def __enter__(self) -> Self:
-        return self if self._origin is not None and self._backend is not None else self.start()
+        return self if (self._origin or self._backup) and self._backend is not None else self.start()
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
         self.stop()
@@ -345,6 +350,28 @@ class Cluster(Reader):
         fork._origin = snapshot
         fork._passwords |= snapshot.passwords
         return fork.start()
+
+    @classmethod
+    def from_backup(cls, place: str | PathLike[str], backup: int | None = None, **options: Any) -> Self:  # noqa: ANN401
+        """Start a temporary cluster with the data of a backup, by default the newest in `place`. The caller stops it,
+        or uses it in a `with` statement. `options` are those of `Cluster`, except `data`. Raises ClusterRefused.
+
+        No record expires by its age. With `secure=True`, the user "admin" gets a new password.
+        """
+        from .backup.restore import for_a_test
+
+        if "data" in options:
+            raise TypeError("from_backup starts a temporary cluster: `barnabas backup restore` fills a data directory")
+        cluster = cls(**options)
+        cluster._config, cluster._backup = in_one_directory(cluster._config), for_a_test(place, backup)
+        return cluster.start()
+
+    def _start_from(self, backup: "Backup") -> None:
+        from .backup.restore import load
+
+        load(backup, self.formatted)
+        self._start_in_sync()
+        self._create_topics()
 
     def _note_directories(self) -> None:
         """Store the present directory ids, after directories were replaced. The backend has the same dictionary."""

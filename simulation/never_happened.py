@@ -19,6 +19,7 @@ PREMISES = (
     "T1", "T1 offsets", "T1 partitions", "T1 whole", "T2", "T3", "T4", "T4 zombie", "T5", "T6", "T6 fenced", "T7", "T9",
     "T10", "V1 late EndTxn", "V1 late TxnOffsetCommit", "ABORTED", "LSO", "LSO behind", "READ", "READ compacted",
     "EXPLAINED", "K1", "LEVEL", "LOST", "REBORN", "REFUSED", "REPORTED",
+    "B1", "B2", "B3", "B3 offsets", "B4", "B4 schema", "B5", "backup cuts again", "backup dies", "backup undoes",
 )  # fmt: skip
 """Every name that a checker gives to `premise`. A test compares this list with the source."""
 

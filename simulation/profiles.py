@@ -14,6 +14,7 @@ class Profile(NamedTuple):
     workloads: tuple[tuple[str, ...], ...]  # a seed takes one of these sets
     produce_every_ms: int = 120  # of the plain writes
     figures: dict[str, Settings] = {}  # noqa: RUF012  # for each workload: settings that replace random ones
+    brief: bool = False  # for many cheap seeds: only the checks of backups, and no last phases
 
 
 PROFILES = {
@@ -33,9 +34,25 @@ PROFILES = {
     ),
     "groups": Profile("group|offsets|coordinator", (("groups",), ("groups", "kafka"), ("groups", "tools"))),
     "transactions": Profile("transaction|Producer|coordinator|aborts", (("transactions",),)),
+    "backups": Profile(
+        r"consume\.|epoch_ends|metadata\.MetadataRange|PartitionsDone|balances|Compact|transaction",
+        (("transactions", "backups"),),
+        produce_every_ms=1_000,
+        figures={
+            "transactions": {
+                "every_us": 150_000,
+                "segment_bytes": 400,
+                "timeout_ms": 700,
+                "trouble": 0.05,
+                "abandons": False,
+            }
+        },
+        brief=True,
+    ),
 }
+IN_TURN = [name for name, profile in PROFILES.items() if not profile.brief]
 
 
 def profile_of(seed: int) -> str:
     """Even seeds take the profiles in turn. Odd seeds are full runs, and have none."""
-    return "" if seed % 2 else list(PROFILES)[seed // 2 % len(PROFILES)]
+    return "" if seed % 2 else IN_TURN[seed // 2 % len(IN_TURN)]

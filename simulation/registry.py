@@ -11,6 +11,7 @@ others.
 
 from __future__ import annotations
 
+from .invariants.backups import BackupsChecker
 from .invariants.committed_reads import CommittedReadsChecker
 from .invariants.groups import GroupsChecker
 from .invariants.kafka_connections import KafkaConnectionsChecker
@@ -25,6 +26,7 @@ from .invariants.trial_restarts import TrialRestartsChecker
 from .oracle import Checker
 from .workload import Command, Workload
 from .workloads.admin_tools import AdminToolsWorkload
+from .workloads.backups import BackupsWorkload
 from .workloads.changes import ChangesWorkload
 from .workloads.compacted_topic import CompactedTopicWorkload
 from .workloads.groups import GroupsWorkload
@@ -50,6 +52,7 @@ _ALL: tuple[type[Workload], ...] = (
     TransactionsWorkload,
     VotersWorkload,
     AdminToolsWorkload,
+    BackupsWorkload,
 )
 WORKLOADS = {workload.name: workload for workload in _ALL}
 """All workloads by name. The first one always runs. The others run if their `draw` method decides so."""
@@ -70,6 +73,13 @@ def families(run: RunView) -> list[Checker]:
         *[TrialRestartsChecker(run.world.random("trials"))] * bool(run.swarm.profile),
         *(_of_transactions(run, groups) if "transactions" in run.swarm.workloads else ()),
     ]
+
+
+def of_backups(run: RunView) -> list[Checker]:
+    """Return the few checkers that a run with backups needs, after `quorum`, `metadata` and `copies`."""
+    groups = GroupsChecker(run)
+    checkers = _of_transactions(run, groups)
+    return [groups, *checkers, BackupsChecker(next(each for each in checkers if isinstance(each, TransactionsChecker)))]
 
 
 def _of_transactions(run: RunView, groups: GroupsChecker) -> list[Checker]:

@@ -51,7 +51,7 @@ from .nemesis import Nemesis
 from .network import HostileNetwork
 from .oracle import Oracle, Violation
 from .profiles import PROFILES
-from .registry import WORKLOADS, families
+from .registry import WORKLOADS, families, of_backups
 from .report import Report
 from .schedule import Schedule, Step
 from .swarm import Settings, Shape, Swarm
@@ -146,7 +146,11 @@ class Simulation:
             self._failures,
         ]
         self.beyond = BeyondChecker()
-        self.oracle = Oracle([self.beyond] if swarm.beyond else [*checkers, *families(self)])
+        self.brief = bool(swarm.profile) and PROFILES[swarm.profile].brief
+        if self.brief:
+            self.oracle = Oracle([self.quorum, self.metadata, self.copies, *of_backups(self)])
+        else:
+            self.oracle = Oracle([self.beyond] if swarm.beyond else [*checkers, *families(self)])
         if swarm.beyond:
             self.world.lets_die = (Exception, Killed)
         self.world.observers.append(self.oracle)
@@ -250,6 +254,8 @@ class Simulation:
     def run(self, seconds: float) -> list[str]:
         """Run all phases. Return the failures."""
         self.start()
+        if self.brief:
+            self.world.run_until(int(seconds * 1e6) // 2)  # with early faults, it would end before any work
         if self.options.faults:
             self.nemesis.begin(draw=self.schedule is None)
             if self.swarm.profile and self.schedule is None:
@@ -261,7 +267,7 @@ class Simulation:
         if not self.options.settle:
             return wrong
         least = 1 if self.options.intense else seconds / FAULT_EVERY_S - 1
-        if drawn and faults < least:
+        if drawn and faults < least and not self.brief:
             wrong.append(f"too few faults: {faults} in {seconds:g} s")
         return wrong + self.settle()
 
@@ -273,6 +279,11 @@ class Simulation:
         self.nemesis.heal()
         for workload in workloads:
             workload.heal()
+        if self.brief:
+            last = self.workloads["backups"]
+            for workload in workloads:
+                workload.finish()
+            return [] if self._until(lambda: not last.converged()) else [self._late(last.converged() or "")]
         well = Convergence(self)
         if wrong := self._works(well):
             return wrong  # each later check would only wait for its limit too
@@ -450,7 +461,7 @@ def _report(simulation: Simulation, wrong: list[str], wall_s: float, cpu_s: floa
     anomalies = [anomaly for anomaly in verdict.anomalies if anomaly.kind not in tolerated]
     violations = wrong + [f"{anomaly.kind}: {anomaly.sentence}" for anomaly in anomalies]
     acknowledged = verdict.counts.get("acknowledged", 0)
-    owes_work = simulation.options.settle and not simulation.swarm.beyond
+    owes_work = simulation.options.settle and not simulation.swarm.beyond and not simulation.brief
     if acknowledged < LEAST_WORK and not violations and owes_work:
         violations.append(f"no work: only {acknowledged} writes were acknowledged")
     failures: Counter[str] = Counter()

@@ -35,6 +35,7 @@ from ..messages.consume import (
     LATEST,
     NEWEST,
     AbortedTransaction,
+    Cleaning,
     Consume,
     Consumed,
     ConsumedPartition,
@@ -168,7 +169,7 @@ class Reads:
         failed = False
         for wanted in request.partitions:
             at_once = None if whole is None else _share(unread, whole)
-            part = self._read(wanted, left, at_once, ctx, first=size == 0, read_committed=request.read_committed)
+            part = self._read(request, wanted, left, at_once, ctx, first=size == 0)
             parts.append(part)
             failed = failed or part.error is not ErrorCode.NONE
             given = read = 0 if part.records is None else len(part.records)
@@ -198,14 +199,7 @@ class Reads:
         return (replica.log.read_to if given else wanted.offset) < end
 
     def _read(
-        self,
-        wanted: ConsumePartition,
-        left: int,
-        at_once: int | None,
-        ctx: Context,
-        *,
-        first: bool,
-        read_committed: bool,
+        self, request: Consume, wanted: ConsumePartition, left: int, at_once: int | None, ctx: Context, *, first: bool
     ) -> ConsumedPartition:
         """Read one partition. `at_once` limits the bytes that are read now; the client reads the others later. None:
         read all now.
@@ -220,14 +214,14 @@ class Reads:
         aborted: tuple[AbortedTransaction, ...] = ()
         if replica.log.producers.transactional:
             stable = replica.last_stable
-            limit = stable if read_committed else limit
+            limit = stable if request.read_committed else limit
         size = min(wanted.max_bytes, left)
         records: Payload | StoredRecords | None = None
         try:
             if wanted.offset < replica.log.start or wanted.offset > replica.log.end:
                 raise OffsetNotInLog
             if wanted.offset < limit and (size > 0 or first):
-                if replica.log.compacted:
+                if replica.log.compacted and not request.verbatim:
                     records = _read_compacted(replica.log, wanted.offset, size, at_once, limit, first=first)
                 elif at_once is None:
                     records = Payload(replica.log.read(wanted.offset, max(size, 1), limit=limit, min_one=first))
@@ -236,7 +230,7 @@ class Reads:
                 if len(records):
                     replica.bytes_out += len(records)
                     replica.records_out += max(0, replica.log.read_to - wanted.offset)
-                    if stable >= 0 and read_committed:
+                    if stable >= 0 and request.read_committed:
                         aborts = replica.log.aborts.overlapping(wanted.offset, replica.log.read_to)
                         aborted = tuple(AbortedTransaction(abort.producer_id, abort.first_offset) for abort in aborts)
                 else:
@@ -246,7 +240,8 @@ class Reads:
         except PARTITION_ERRORS as error:
             self._on_failure(wanted.partition, error, ctx)
             return self._part(replica, ErrorCode.KAFKA_STORAGE_ERROR, hw, stable)
-        return self._part(replica, ErrorCode.NONE, hw, stable, records, aborted)
+        part = self._part(replica, ErrorCode.NONE, hw, stable, records, aborted)
+        return msgspec.structs.replace(part, cleaning=_cleaning(replica)) if request.verbatim else part
 
     def _part(
         self,
@@ -337,6 +332,12 @@ class Reads:
             return FoundEpochEnd(query.partition, replica)
         epoch, end = replica.log.epochs.end_offset_for(query.epoch, replica.log.end)
         return FoundEpochEnd(query.partition, ErrorCode.NONE, epoch, end)
+
+
+def _cleaning(replica: Replica) -> Cleaning:
+    log = replica.log
+    limit = min(replica.last_stable, log.segments[-1].base) if log.compacted and log.segments else 0
+    return Cleaning(log.purged, log.purges, limit)
 
 
 def _share(left: int, whole: int) -> int:

@@ -25,6 +25,7 @@ from ..messages.epoch_ends import EpochEndsFound, FindEpochEnds, FoundEpochEnd
 from ..messages.event_feed import FetchEvents
 from ..messages.groups import GroupHeartbeat, GroupHeartbeatDone, GroupReply, GroupRequest
 from ..messages.leadership import FetchLeadership, Leadership
+from ..messages.metadata import FetchMetadata
 from ..messages.metrics import Measure
 from ..messages.produce import GiveProducerId, Produce, Produced, ProducedBatch, ProducerIdGiven
 from ..metadata.internal_topics import INTERNAL_TOPICS
@@ -158,6 +159,16 @@ def _describe(request: Describe, rights: Rights) -> Verdict:
     for name in request.names or ():
         rights.need(Operation.DESCRIBE, TOPIC, name)
     return Verdict(replace(request, probe=False))
+
+
+def _fetch_metadata(request: FetchMetadata, rights: Rights) -> Verdict:
+    """The metadata log has the keys of all passwords, so no ACL gives access to it."""
+    rights.need_user()
+    authorizer, principal = rights.image.authorizer, rights.identity.principal
+    if authorizer is not None and principal not in authorizer.policy.super_users:
+        rights.report("only a super user may read the metadata log")
+        raise NotAllowed(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, f"{principal} is no super user, as a backup needs")
+    return Verdict(request)
 
 
 def _for_each_user(request: Message, rights: Rights) -> Verdict:
@@ -304,6 +315,7 @@ RULES: dict[type[Message], Rule] = {
     DeleteRecords: _of_partitions(Operation.DELETE, "partitions", RecordsDeleted, DeletedPartition),
     FetchLeadership: _fetch_leadership,
     Describe: _describe,
+    FetchMetadata: _fetch_metadata,
     Reborn: lambda request, rights: Verdict(),  # it is an answer to a request, and nodes ask no client
     FetchEvents: _on_cluster(Operation.DESCRIBE),
     Measure: _on_cluster(Operation.DESCRIBE),

@@ -25,6 +25,7 @@ class Consume(Message, frozen=True):
     max_bytes: int
     partitions: list[ConsumePartition]
     read_committed: bool = False  # read only up to the last stable offset, and list the aborted transactions
+    verbatim: bool = False  # for a backup: also return the batches without records, and `cleaning`
 
 
 class AbortedTransaction(Part, frozen=True):
@@ -32,6 +33,14 @@ class AbortedTransaction(Part, frozen=True):
 
     producer_id: int
     first_offset: int
+
+
+class Cleaning(Part, frozen=True):
+    """Tells a backup what the cleaner may have removed from a log up to now."""
+
+    purged: int  # tombstones and markers below this offset may be gone; -1: the log was never compacted
+    purges: int  # rises with each such removal, within one leader epoch
+    limit: int  # no record from this offset on has been cleaned, or has replaced another
 
 
 class ConsumedPartition(Part, frozen=True):
@@ -51,6 +60,7 @@ class ConsumedPartition(Part, frozen=True):
     served: int = -1
     last_stable: int = -1  # the first offset of the oldest open transaction; -1: the same as `hw`
     aborted: tuple[AbortedTransaction, ...] = ()  # only for `read_committed`, by first offset
+    cleaning: Cleaning | None = None  # only for `verbatim`
 
 
 class Consumed(Message, frozen=True):

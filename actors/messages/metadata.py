@@ -30,7 +30,7 @@ class FetchMetadata(Message, frozen=True):
     `snapshot_end` and `position` continue a snapshot that comes in pieces; otherwise both are 0.
     """
 
-    sent_by = Sender.NODE
+    sent_by = Sender.CLIENT  # a backup of a super user
 
     id: int
     cluster_id: str

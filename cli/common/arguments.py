@@ -25,7 +25,7 @@ BOOTSTRAP = "BARNABAS_BOOTSTRAP"
 ACCESS = "BARNABAS_ACCESS"
 DATA_VARIABLE = "BARNABAS_DATA"
 DATA = "barnabas-data"
-PATHS = ("CONFIG", "DIR", "FILE", "PLAN", "SCENARIO")  # the metavars of arguments that may be paths
+PATHS = ("CONFIG", "DIR", "FILE", "PLACE", "PLAN", "SCENARIO")  # the metavars of arguments that may be paths
 _OTHER_WORDS = {"start": "up", "stop": "down", "status": "ps", "version": "--version", "help": "--help", "ls": "list"}
 """The words of other programs for our commands."""
 

@@ -33,10 +33,8 @@ class ProgressLine:
 
     def _write(self, now: float) -> None:
         passed = now - self._began
-        line = (
-            f"{self._did} {self.count:,} records, {self.bytes / 1e6:,.1f} MB, {self.count / passed:,.0f}/s, "
-            f"{self.bytes / 1e6 / passed:,.1f} MB/s"
-        )
+        records, rate = (f"{self.count:,} records, ", f"{self.count / passed:,.0f}/s, ") if self.count else ("", "")
+        line = f"{self._did} {records}{self.bytes / 1e6:,.1f} MB, {rate}{self.bytes / 1e6 / passed:,.1f} MB/s"
         sys.stderr.write(f"\r\x1b[K{line}")
         sys.stderr.flush()
 

@@ -48,8 +48,8 @@ def register(commands: Commands) -> None:
     )
     simulate.add_argument(
         "--profile",
-        choices=("quorum", "replication", "compaction", "groups", "transactions"),
-        help="make every seed a small run whose faults aim at this part (default: even seeds take these in turn)",
+        choices=("quorum", "replication", "compaction", "groups", "transactions", "backups"),
+        help="make every seed a small run whose faults aim at this part (default: even seeds take five in turn)",
     )
     simulate.add_argument("--jobs", type=positive, metavar="N", help="seeds at the same time (default: one per core)")
     simulate.add_argument(

@@ -52,6 +52,7 @@ from .moved_addresses import record_move
 from .rotating_log import OLD_LOG_FILES
 from .stored_voters import logged_voters
 
+RESTORING = f"{IDENTITY}.restoring"  # the name of the identity until a restore is complete
 _GONE = format_uuid(bytes(16))  # the id of a founder's directory that no longer exists
 _IF_LOST = "; if that is lost, "
 _OURS = {  # files that a directory may have before it has an identity
@@ -285,6 +286,11 @@ def identity_in(node: NodeConfig, directory: Path) -> DirectoryIdentity | None:
         ) from None
     except StorageError as error:
         raise ClusterRefused(f"the data directory of node {node.id} cannot be used: {error}.") from None
+    if RESTORING in names:
+        raise ClusterRefused(
+            f"the restore of node {node.id} into {directory} has not ended: if it was interrupted, delete the data "
+            "directory and restore again."
+        )
     if identity is None and names & _USED:
         raise ClusterRefused(
             f"the data directory of node {node.id}, {directory}, has lost its {IDENTITY}, which says whose data it is: "

@@ -693,4 +693,10 @@ BUG_SOURCES: dict[str, tuple[Change, ...]] = {
     "snapshot-without-voters": (
         Change("actors.metadata.image", "voter_set=sorted(self.voter_set.items()),", "voter_set=[],"),
     ),
+    "cut-tears-transactions": (
+        Change("cluster.backup.copier", "if not waiting:", "if decided is ends:"),
+        Change("cluster.backup.copier", "undone = self._undone(cut)", "undone = set()"),
+    ),
+    "cleaner-passes-the-cut": (Change("cluster.backup.copies", " or cleaning.limit > self.stable", ""),),
+    "restored-transactions-hang": (Change("cluster.backup.logs", "enumerate(opened.items(), end)", "()"),),
 }

@@ -112,6 +112,8 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
 
 def hunting(workload: str) -> Options:
     """Return the options of a search for the bugs that need this workload; "" for all other bugs."""
+    if workload == "backups":
+        return Options(profile=workload)
     return replace(HUNTING, workloads=(workload,)) if workload else HUNTING
 
 

@@ -106,7 +106,7 @@ class TransactionsChecker(Checker):
         """T1: The group has returned this committed offset of the input to a member; a negative one if it has none."""
         concerned = [each for each in self.transactions.values() if place in each.offsets]
         if offset < 0:
-            if self._has_expired(place):
+            if self.has_expired(place):
                 self.excused.update(at for each in concerned for at in each.inputs if at[0] == place[1])
             return
         self.premise("T1 offsets")
@@ -122,7 +122,7 @@ class TransactionsChecker(Checker):
         if holder is not session:
             self.violated("T4", f"{holder.name} and {session.name} both have the producer id and epoch {identity}")
 
-    def _has_expired(self, place: Place) -> bool:
+    def has_expired(self, place: Place) -> bool:
         topics = self.run.metadata.topics
         return any((group, topics[of.topic], of.index) == (PIPELINE, *place) for group, of in self._groups.expired)
 
@@ -282,7 +282,7 @@ class TransactionsChecker(Checker):
             return
         for place, offset in positions.items():
             found = group.committed(PIPELINE, place)
-            if found == offset or (found == -1 and self._has_expired(place)):
+            if found == offset or (found == -1 and self.has_expired(place)):
                 continue
             sources = (each for each in self.transactions.values() if each.offsets.get(place, -1) == found >= 0)
             if not any(self._is_excused(each) for each in sources):

@@ -27,6 +27,7 @@ class SegmentChain:
         self.start = recovered.start
         self.end = recovered.end
         self.purged = recovered.purged  # tombstones below this offset may have been removed; -1: the log has no gaps
+        self.purges = 0  # how often tombstones or markers were removed since the log was opened
         self.epochs = LeaderEpochCache(recovered.epochs)
         # The checkpoint still names an epoch without records. It must go before records of an older epoch take its
         # offsets: they would look damaged at the next recovery.

@@ -40,6 +40,7 @@ class _Swap(msgspec.Struct):
     segment: Segment
     generation: Generation  # this step is durable when this generation is flushed
     decided: bool = False
+    purges: bool = False  # the new segment may lack tombstones or markers
 
 
 class SegmentSwapper:
@@ -85,7 +86,7 @@ class SegmentSwapper:
             chain.aborts.remove(markers)
             chain.save_aborts()
         chain.compact(max(purged, chain.purged, 0))
-        self._swap = _Swap(list(group), [old.path for old in group], cleaned, chain.disk.written)
+        self._swap = _Swap(list(group), [old.path for old in group], cleaned, chain.disk.written, purges=purged > 0)
 
     def resume(self, segment: Segment, old_paths: list[str]) -> None:
         """Continue with a swap file that the start has found. A killed process may have left its name unflushed."""
@@ -145,6 +146,7 @@ class SegmentSwapper:
             chain.bases[place : place + count] = [swap.segment.base]
             chain.cursors.clear()
             chain.tail.forget_below(swap.segment.end)
+            chain.purges += swap.purges
         if swap.segment is not chain.segments[-1]:  # a truncation may have made a resumed one active
             chain.save_index(swap.segment, lazy=False)
             swap.segment.unload()

@@ -5,13 +5,13 @@ import re
 import pytest
 
 from barnabas.cli.main import parser
-from barnabas.simulation.profiles import PROFILES, profile_of
+from barnabas.simulation.profiles import IN_TURN, PROFILES, profile_of
 from barnabas.simulation.run import Options, replay, simulate
 from barnabas.simulation.schedule import Schedule
 
 
 def test_ten_seeds_in_a_row_have_each_profile_and_five_full_runs():
-    assert sorted(map(profile_of, range(4711, 4721))) == sorted([*PROFILES, *[""] * 5])
+    assert sorted(map(profile_of, range(4711, 4721))) == sorted([*IN_TURN, *[""] * 5])
 
 
 @pytest.mark.long

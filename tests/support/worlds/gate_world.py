@@ -23,6 +23,7 @@ from barnabas.actors.messages.epoch_ends import EpochQuery, FindEpochEnds
 from barnabas.actors.messages.event_feed import FetchEvents
 from barnabas.actors.messages.groups import GroupHeartbeat, GroupRequest
 from barnabas.actors.messages.leadership import FetchLeadership
+from barnabas.actors.messages.metadata import FetchMetadata
 from barnabas.actors.messages.metrics import Measure
 from barnabas.actors.messages.produce import GiveProducerId, Produce, ProduceBatch
 from barnabas.actors.metadata.authorizer import AUTHORIZER, STANDARD_AUTHORIZER, SUPER_USERS
@@ -121,6 +122,7 @@ def requests(orders):
         (Describe(0, ["orders"]), [("describe", topic)]),
         (Describe(0), []),
         (Reborn(), []),
+        (FetchMetadata(0, "", 0), []),  # no ACL allows it
         (FetchEvents(0), [("describe", cluster)]),
         (Measure(0), [("describe", cluster)]),
         (admin.CreateTopic(0, ME, "new"), [("create", {"topic": "new"})]),

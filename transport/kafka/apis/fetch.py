@@ -97,7 +97,9 @@ async def fetch(request: FetchRequest, context: RequestContext) -> FetchResponse
             wait = shortened
         most = max(0, min(request.max_bytes, context.listener.limits.fetch_max_bytes))
         budget, committed = context.listener.budget, request.isolation_level == READ_COMMITTED
-        consume = ConsumePartly(context.number, wait, request.min_bytes, most, parts, committed, budget.grant())
+        consume = ConsumePartly(
+            context.number, wait, request.min_bytes, most, parts, committed, read_bytes=budget.grant()
+        )
         if offsets_topic is None:
             answers = (await context.ask(BROKER, consume, Consumed)).partitions
         else:
