@@ -139,7 +139,7 @@ def troubles(cluster: Cluster, place: Place, server: Seaweed) -> None:
         if size == 0:
             create(cluster.access, place)
 
-    refused("killed", lambda: create(cluster.access, place, full=True, progress=kill))
+    refused("killed", lambda: create(cluster.access, place, full=True, rate=20_000, progress=kill))
     server.start(place)
     assert place.numbers() == before
     refused("two at once", lambda: create(cluster.access, place, progress=overtake))
