@@ -37,7 +37,6 @@ PROFILES = {
     "backups": Profile(
         r"consume\.|epoch_ends|metadata\.MetadataRange|PartitionsDone|balances|Compact|transaction",
         (("transactions", "backups"),),
-        produce_every_ms=1_000,
         figures={
             "transactions": {
                 "every_us": 150_000,

@@ -176,7 +176,7 @@ def draw_aimed(seed: int, streams: Streams, profile: str) -> Swarm:
     )
     network = _near(streams.random("swarm/network"))
     if PROFILES[profile].brief:  # fast machines, so that much happens in little time
-        shape = msgspec.structs.replace(shape, combined=True, consumers=0, quorum_fetch_timeout_ms=300)
+        shape = msgspec.structs.replace(shape, quorum_fetch_timeout_ms=300)
         network = msgspec.structs.replace(network, min_us=100, mean_us=1_000, loss=network.loss / 20, clog=0.0)
         swarm = msgspec.structs.replace(swarm, times=Times(gone_lost=swarm.times.gone_lost))
     return msgspec.structs.replace(

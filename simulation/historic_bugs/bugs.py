@@ -17,6 +17,7 @@ from contextlib import contextmanager
 import msgspec
 from msgspec.structs import replace
 
+from ..profiles import PROFILES
 from ..report import Report
 from ..run import Options, simulate
 from ..scenarios.replication import play
@@ -52,6 +53,15 @@ and cleaners never wait.
 
 HUNTING = Options(intense=True, converge_s=20.0, figures=FIGURES)
 """The options of searches. Many short runs of small clusters find more bugs than a few long runs."""
+
+HUNTING_BACKUPS = Options(
+    profile="backups",
+    figures={
+        "transactions": {**PROFILES["backups"].figures["transactions"], "policy": "compact", "partitions": 2},
+        "backups": {"copiers": 1, "deaths": 0.0, "one_by_one": True, "pause_us": 30_000, "stalls": 0.3},
+    },
+)
+"""Here a backup is slow, so that transactions end and cleaners work during it."""
 
 PERFORMANCES = 5
 """How often a scenario is played, each time with other sizes and delays. Some bugs only appear with certain batch
@@ -113,7 +123,7 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
 def hunting(workload: str) -> Options:
     """Return the options of a search for the bugs that need this workload; "" for all other bugs."""
     if workload == "backups":
-        return Options(profile=workload)
+        return HUNTING_BACKUPS
     return replace(HUNTING, workloads=(workload,)) if workload else HUNTING
 
 

@@ -13,6 +13,8 @@ from functools import partial
 from random import Random
 from typing import ClassVar
 
+from msgspec.structs import replace
+
 from ...actors.clients.commands import AlterCluster, SendRecords
 from ...actors.clients.courier import Answers, Courier, Exchange
 from ...actors.kernel import Actor
@@ -101,6 +103,10 @@ class BackupsWorkload(Workload):
             "one_by_one": random.random() < 0.5,  # the requests of one step reach their brokers at different times
         }
 
+    @classmethod
+    def lighten(cls, shape: Shape) -> Shape:
+        return replace(shape, combined=True, partitions=1, consumers=0, produce_every_ms=2_000)
+
     def __init__(self, run: Run, settings: Settings) -> None:
         super().__init__(run, settings)
         self.checker = next(each for each in run.oracle.checkers if isinstance(each, BackupsChecker))
@@ -188,7 +194,11 @@ class _Process:
     def _die(self) -> None:
         self._workload.checker.premise("backup dies")
         self._world.crash(self._name)
-        self._world.at(10_000, partial(self._world.start, self._name))
+        self._world.at(10_000, self._start_again)
+
+    def _start_again(self) -> None:
+        if self._world.hosts[self._name].node is None:  # the end of the faults starts all clients too
+            self._world.start(self._name)
 
     def _proceed(self) -> None:
         workload = self._workload
