@@ -41,7 +41,8 @@ from ...storage.uuids import format_uuid, parse_uuid
 from ..config.broker_configs import default_topic_configs
 from ..config.settings import FIRST_USER, ClusterConfig, NodeConfig
 from ..directory.formatting import RESTORING, data_names
-from ..directory.layout import FormattedCluster, read_formatted, write_formatted
+from ..directory.layout import RUNTIME_FILE, FormattedCluster, read_formatted, write_formatted
+from ..directory.secret_files import SecretFiles
 from ..launch.quorum_recovery import recovered_image, replace_metadata
 from ..launch.standalone_node import format_node, refuse_late_founder
 from ..launch.supervisor import prepare
@@ -103,7 +104,7 @@ def restore(
     for node in nodes:
         if data_names(config.data_of(node)):
             raise BackupError(f"{config.data_of(node)} is not empty, and a restore overwrites nothing: choose another.")
-    with _undone_after_error([data, *map(config.data_of, nodes)], stored):
+    with _undone_after_error(data, [*map(config.data_of, nodes)], stored):
         if node_id is None:
             formatted = prepare(config)
         else:
@@ -123,16 +124,22 @@ def _cluster_id(backup: Backup, config: ClusterConfig) -> str:
 
 
 @contextmanager
-def _undone_after_error(directories: list[Path], stored: FormattedCluster | None) -> Iterator[None]:
-    before = {each: set(os.listdir(each)) if each.exists() else None for each in directories}
+def _undone_after_error(data: Path, directories: list[Path], stored: FormattedCluster | None) -> Iterator[None]:
+    """Delete only what a restore writes: other programs may put files into `data` meanwhile."""
+
+    def own_files() -> set[Path]:
+        paths = (*directories, data / RUNTIME_FILE, SecretFiles(data).directory)
+        return {*filter(Path.exists, paths), *(path for each in directories for path in each.glob("*"))}
+
+    before, existed = own_files(), data.exists()
     try:
         yield
     except BaseException:
-        for directory, names in before.items():
-            with suppress(OSError):
-                for path in [directory] if names is None else [*directory.iterdir()]:
-                    if names is None or path.name not in names:
-                        shutil.rmtree(path) if path.is_dir() else path.unlink()
+        with suppress(OSError):
+            for path in sorted(own_files() - before, reverse=True):
+                shutil.rmtree(path) if path.is_dir() else path.unlink()
+            if not existed:
+                data.rmdir()
         if stored is not None:
             write_formatted(stored)
         raise

@@ -77,7 +77,7 @@ OWN_FILES = (
     *("testing/container", "testing/shake/runs", "client/user_text"),
     *("cluster/directory/", "cluster/faults/", "cluster/node/assembly", "cluster/workloads/status"),
     *("transport/kafka/faults/", "transport/node_loop", "registry/highest_id", "registry/formats/protobuf/"),
-    *("simulation/scenarios/", "cli/chaos/pipeline"),
+    *("simulation/scenarios/", "cli/chaos/pipeline", "cluster/backup/"),
     "transport/changing_files",  # certificates, which OpenSSL reads
 )
 
