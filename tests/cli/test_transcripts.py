@@ -23,6 +23,7 @@ AGAIN = "if that is right, record it: REWRITE=1 pytest tests/cli/test_transcript
 # Commands without a transcript: they take minutes, differ from a recorded command only in the fault that they
 # inject, or start their own cluster and have their own tests.
 NOT_PLAYED = {
+    *(f"barnabas backup {verb}" for verb in ("create", "list", "prune", "restore", "verify")),
     "barnabas bench consume",
     "barnabas bench group",
     "barnabas bench growth",
