@@ -148,7 +148,7 @@ class Simulation:
         self.beyond = BeyondChecker()
         self.brief = bool(swarm.profile) and PROFILES[swarm.profile].brief
         if self.brief:
-            self.oracle = Oracle([self.quorum, self.metadata, self.copies, *of_backups(self)])
+            self.oracle = Oracle([self.quorum, self.metadata, self.copies, self._failures, *of_backups(self)])
         else:
             self.oracle = Oracle([self.beyond] if swarm.beyond else [*checkers, *families(self)])
         if swarm.beyond:
