@@ -43,7 +43,7 @@ def register(commands: Commands) -> None:
     )
     for name, verb in {"create": create, "restore": restore, "list": listing, "verify": verify, "prune": prune}.items():
         verb.add_argument("place", metavar="PLACE", help="a directory, or s3://BUCKET/PREFIX")
-        verb.set_defaults(run=on_demand("backup", f"run_{name}"))
+        verb.set_defaults(run=on_demand("backup_restore" if verb is restore else "backup", f"run_{name}"))
 
     create.add_argument("--topic", action="append", default=[], help="only this topic; may be repeated")
     create.add_argument("--full", action="store_true", help="copy everything again, and use no earlier backup")
