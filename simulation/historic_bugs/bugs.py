@@ -54,14 +54,8 @@ and cleaners never wait.
 HUNTING = Options(intense=True, converge_s=20.0, figures=FIGURES)
 """The options of searches. Many short runs of small clusters find more bugs than a few long runs."""
 
-HUNTING_BACKUPS = Options(
-    profile="backups",
-    figures={
-        "transactions": {**PROFILES["backups"].figures["transactions"], "policy": "compact", "partitions": 2},
-        "backups": {"copiers": 1, "deaths": 0.0, "one_by_one": True, "pause_us": 30_000, "stalls": 0.3},
-    },
-)
-"""Here a backup is slow, so that transactions end and cleaners work during it."""
+BACKUP_SEGMENTS = {"backups": 1 << 20, "backups and cleaners": 400}
+"""The segment sizes in searches for bugs of backups. With small ones, cleaners spoil most cuts of a slow backup."""
 
 PERFORMANCES = 5
 """How often a scenario is played, each time with other sizes and delays. Some bugs only appear with certain batch
@@ -122,8 +116,11 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
 
 def hunting(workload: str) -> Options:
     """Return the options of a search for the bugs that need this workload; "" for all other bugs."""
-    if workload == "backups":
-        return HUNTING_BACKUPS
+    if workload in BACKUP_SEGMENTS:
+        logs: Settings = {"policy": "compact", "partitions": 2, "segment_bytes": BACKUP_SEGMENTS[workload]}
+        slow: Settings = {"copiers": 1, "deaths": 0.0, "one_by_one": True, "pause_us": 30_000, "stalls": 0.3}
+        transactions = PROFILES["backups"].figures["transactions"] | logs
+        return Options(profile="backups", figures={"transactions": transactions, "backups": slow})
     return replace(HUNTING, workloads=(workload,)) if workload else HUNTING
 
 
