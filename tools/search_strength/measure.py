@@ -100,7 +100,7 @@ class Hunt:
         if not clean.ok:
             print(f"without a change, {clean.sentence()}", flush=True)
             return
-        # Changes that seldom alter a run share one, unless they replace the same text.
+        # Changes that seldom alter a run share one, unless they replace the same text. If it differs, it is halved.
         seldom = (name for name in sorted(names & self._living.keys()) if 8 * self._differed[name] < self._runs[name])
         together = list({self._living[name][0].stands: name for name in seldom}.values())
         for group in (together, *([name] for name in sorted(names.difference(together)))):
@@ -109,7 +109,7 @@ class Hunt:
     def _tried(self, trial: Trial, report: Report) -> None:
         differs = report.trace != trial.clean.trace or not report.ok
         if differs and len(trial.names) > 1:
-            self._trials.extend(trial._replace(names=[name]) for name in trial.names)
+            self._trials.extend(trial._replace(names=trial.names[half::2]) for half in (0, 1))
             return
         self._runs.update(trial.names)
         self._differed.update(trial.names if differs else ())
