@@ -22,13 +22,15 @@ class Hints:
     def __init__(self, arguments: argparse.Namespace, consumer: Consumer) -> None:
         self._arguments, self._consumer = arguments, consumer
         self._read = 0
-        self._about_frames = not arguments.decode
+        self._parts = [] if arguments.decode else ["value"] if arguments.key is None else ["value", "key"]
         self._about_aborts = arguments.json and arguments.isolation == "uncommitted"
 
     def see(self, records: list[ConsumerRecord]) -> None:
-        if self._about_frames and self._read < SAMPLE and any(map(_looks_framed, records)):
-            self._about_frames = False
-            say("values seem to have a schema id; --decode shows and searches them as JSON")
+        for part in self._parts if self._read < SAMPLE else ():
+            if any(_looks_framed(record, part) for record in records):
+                self._parts = []
+                say(f"{part}s seem to have a schema id; --decode shows and searches them as JSON")
+                break
         if self._about_aborts and self._consumer.saw_transactions:
             self._about_aborts = False
             say(
@@ -47,8 +49,8 @@ class Hints:
                 say(f"no new record has arrived; --from-beginning also reads those that {given.topic} has already")
 
 
-def _looks_framed(record: ConsumerRecord) -> bool:
+def _looks_framed(record: ConsumerRecord, part: str) -> bool:
     """A guess without `registry/framing.py`, whose import is slow. Real ids are small, unlike most binary numbers."""
-    value = record.value or b""
-    has_prefix = len(value) >= 5 and value[:2] == b"\0\0" and any(value[2:5])
-    return has_prefix or any(name == "__value_schema_id" for name, _ in record.headers)
+    data = getattr(record, part) or b""
+    has_prefix = len(data) >= 5 and data[:2] == b"\0\0" and any(data[2:5])
+    return has_prefix or any(name == f"__{part}_schema_id" for name, _ in record.headers)

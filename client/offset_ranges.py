@@ -12,8 +12,8 @@ from .errors import OperationTimeout
 
 STEP = 0.005  # seconds between two looks at the positions: markers and skipped batches wake no poll
 
-BatchFilter = Callable[[int, Buffer], bool]
-"""Gets a partition and one of its batches, and returns whether the records of the batch are wanted."""
+BatchFilter = Callable[[int, Buffer], Buffer | None]
+"""Gets a partition and one of its batches. Returns a batch that has at least the wanted records, or None for none."""
 
 
 class RangeConsumer(Consumer):
@@ -56,14 +56,14 @@ class RangeConsumer(Consumer):
                 raise OperationTimeout(f"{topic}-{min(left)} could not be read for {patience:g} s")
 
     def _unpack(self, chunk: Chunk) -> None:
-        """Parsing costs far more than fetching, so batches beyond the range and unwanted ones are dropped before."""
+        """Parsing costs far more than fetching, so batches beyond the range and unwanted records are dropped first."""
         stop = self._left.get(chunk.partition, range(0)).stop
-        chunk.batches = [
-            data
-            for data in chunk.batches
-            if parse_header(data).base_offset < stop and (self._wants is None or self._wants(chunk.partition, data))
-        ]
+        chunk.batches = [data for data in chunk.batches if parse_header(data).base_offset < stop]
+        if self._wants is not None:
+            chunk.batches = [kept for data in chunk.batches if (kept := self._wants(chunk.partition, data))]
         if chunk.batches:
+            # Only a taken record moves the position, and a filtered batch may have none from `first` on.
+            chunk.first = 0
             super()._unpack(chunk)
         else:
             self._next_position = chunk.next

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from ...storage.records.plain import varint
 from .arguments import WrongUsage
 
 if TYPE_CHECKING:
@@ -21,22 +23,23 @@ class Search:
 
     def __init__(self, key: str | None, headers: Sequence[str], text: str | None) -> None:
         self._key = None if key is None else os.fsencode(key)
-        self._decoded_keys = set() if key is None else {self._key, *(b'"%s"' % form for form in _forms(key))}
-        self._texts = _forms(text) if text else []
+        self._decoded_key = None if key is None else re.compile(b'%s|"%s"' % (re.escape(os.fsencode(key)), _forms(key)))
+        self._text = re.compile(_forms(text)) if text else None
+        self._from_word = re.sub(r"\A\W+(?=\w)", "", text or "")  # a literal start is faster
         self._headers: list[tuple[str, bytes | None]] = []  # None: any value
         for header in headers:
             name, equals, value = header.partition("=")
             if not name:
                 raise WrongUsage(f"a header to search for is NAME=VALUE or NAME, not `{header}`")
             self._headers.append((name, os.fsencode(value) if equals else None))
-        self.is_selective = key is not None or bool(headers or text)
+        self.reads_content = key is not None or bool(text)
 
-    def may_fit(self, body: bytes, *, decodes: bool) -> bool:
-        """Return False if the unparsed records of a batch lack the bytes that one of them would need to fit."""
-        if not all(name.encode(errors="replace") in body and (value or b"") in body for name, value in self._headers):
-            return False
-        has_text = not self._texts or any(text in body for text in self._texts)
-        return decodes or (has_text and (self._key or b"") in body)
+    def patterns(self) -> list[re.Pattern[bytes]]:
+        """Return patterns that the encoded bytes of a record have if it fits without decoding."""
+        names = [name.encode(errors="replace") for name, _ in self._headers if "\ufffd" not in name]  # U+FFFD: unknown
+        fields = [self._key, *names, *(value for _, value in self._headers)]
+        texts = [re.compile(_forms(self._from_word))] if self._from_word else []
+        return [*(_whole(field) for field in fields if field), *texts]
 
     def found(self, records: list[ConsumerRecord], unframe: Unframe | None) -> list[ConsumerRecord]:
         """Return the records that fit. With `unframe`, keys and values that have a schema count as their JSON."""
@@ -49,20 +52,38 @@ class Search:
                 records = [record for record in records if name in dict(record.headers)]
             else:
                 records = [record for record in records if (name, value) in record.headers]
-        if self._key is not None:
+        if self._decoded_key is not None:
             records = [
                 record
                 for record in records
-                if record.key == self._key or decoded(record, "key", record.key) in self._decoded_keys
+                if record.key == self._key
+                or ((key := decoded(record, "key", record.key)) and self._decoded_key.fullmatch(key))
             ]
-        if self._texts:
-            values = [decoded(record, "value", record.value) or record.value or b"" for record in records]
-            places = {at for text in self._texts for at, value in enumerate(values) if value.find(text) >= 0}
-            records = [records[at] for at in sorted(places)]
+        if self._text is not None:
+            has_text = self._text.search
+            records = [one for one in records if has_text(decoded(one, "value", one.value) or one.value or b"")]
         return records
 
 
-def _forms(text: str) -> list[bytes]:
-    """Return a text as it is, and as JSON writes it in a string: Python's `json` writes Zoë as Zo\\u00eb."""
-    in_json = (json.dumps(text, ensure_ascii=escaped)[1:-1] for escaped in (False, True))
-    return [*{os.fsencode(form) for form in (text, *in_json)}]
+def _whole(field: bytes) -> re.Pattern[bytes]:
+    """Match a field after the last byte of its length, which is zero if the length has more bytes than it needs."""
+    literal = re.escape(field)
+    return re.compile(b"%s(?<=[\0%s]%s)" % (literal, re.escape(varint(len(field))[-1:]), literal))
+
+
+def _forms(text: str) -> bytes:
+    """Return a pattern for a text as it is, and as other writers of JSON spell it: with or without a space after a
+    name, and with escapes. Python writes \\u00eb, .NET \\u00EB, Go \\u0026, and PHP \\/.
+    """
+    pattern = b" ?".join(b"".join(map(_in_json, part)) for part in re.split(r'(?<=":) ?', text))
+    return b"(?:%s|%s)" % (re.escape(os.fsencode(text)), pattern) if "\\" in text else pattern
+
+
+def _in_json(character: str) -> bytes:
+    plain = os.fsencode(character)
+    if plain.isalnum() or character == " ":
+        return plain  # nobody escapes these, and a literal is found faster
+    units = character.encode("utf-16-be", "surrogatepass").hex(" ", 2).split()
+    forms = {rb"\/" if character == "/" else os.fsencode(json.dumps(character, ensure_ascii=False)[1:-1]), plain}
+    escaped = "".join(rf"\\u(?i:{unit})" for unit in units).encode()
+    return b"(?:%s)" % b"|".join([*map(re.escape, forms - {b"\\"}), escaped])

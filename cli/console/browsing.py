@@ -2,7 +2,7 @@
 
 The browser asks for each slice, so a search ends when the user stops it or leaves. A log can only be read forwards, so
 going back means reading windows of offsets, each before the last one. Windows grow while they find little.
-Batches without the searched bytes are not parsed.
+Records without the searched bytes are not parsed.
 """
 
 from __future__ import annotations
@@ -14,12 +14,17 @@ from collections.abc import Mapping
 from functools import partial
 from time import thread_time
 
+from msgspec.structs import replace
+
+from ...actors.clients.record_columns import size_of
 from ...client import ConsumerRecord
 from ...client.errors import UnknownTopic
 from ...client.offset_ranges import RangeConsumer
+from ...registry.framing import ID_HEADERS, id_size
 from ...storage.disk.interface import Buffer
-from ...storage.records.batch import HEADER_SIZE, InvalidBatch, long_varint, parse_header
-from ...storage.records.compression import decompress
+from ...storage.records.batch import InvalidBatch, parse_header, rebuild
+from ...storage.records.keys import body_of
+from ...storage.records.search import records_with
 from ...transport.clock import monotonic
 from ..common.framed_records import unframed
 from ..common.record_search import Search
@@ -30,7 +35,9 @@ from .sources import PATIENCE, Sources
 PAGE = 50  # records
 SLICE = 0.2  # seconds of reading, after which the browser gets the progress
 SLICE_BYTES = 8 << 20  # of a window, and of the records that an export holds at once
+KEPT_BYTES = 2 << 20  # of the records that wait for the next page, beyond one of each partition
 WINDOW = 150_000  # offsets at most, because a compacted log may turn from sparse to dense
+UNDECODED = "Records seem to have a schema. To decode and search them, give --registry, and install the extra registry."
 
 
 class _Partition:
@@ -53,8 +60,10 @@ class Browsing:
         self.lock = threading.Lock()
         self.topic, self.text = form["topic"], form["text"]
         self._search = Search(form.get("key"), form.lines("header"), self.text)
+        self._patterns = self._search.patterns()
         since, self._until, only = form.time("since"), form.time("until"), form.number("partition")
         self.decoder = None if form["raw"] else sources.decoder()
+        self._lacks_decoder = self.decoder is None and not form["raw"]
 
         partitions = sources.admin.describe_topics([self.topic], PATIENCE)[0].partitions
         if only is not None and only >= len(partitions):
@@ -78,7 +87,6 @@ class Browsing:
         is_small = logs and sum(log.size / max(1, log.end - log.start) for log in logs) * PAGE < SLICE_BYTES / 16
         window = PAGE if is_small else PAGE // len(partitions) + 1
         self._backwards = {index: _Partition(offsets, window) for index, offsets in ranges.items()}
-        self._saw_frames = False
         self._ready: list[ConsumerRecord] = []
         self._exported = ranges
         self._tail = ends
@@ -144,34 +152,49 @@ class Browsing:
 
     def _read_windows(self, consumer: RangeConsumer, partitions: Mapping[int, _Partition]) -> None:
         windows = {index: each.unread[-each.window :] for index, each in partitions.items()}
-        found: dict[int, deque[ConsumerRecord]] = {index: deque(maxlen=PAGE) for index in windows}
+        found: dict[int, deque[ConsumerRecord]] = {index: deque() for index in windows}
+        room = dict.fromkeys(windows, KEPT_BYTES // len(self._backwards))
+        full = set()  # earlier records may have been dropped, so their offsets stay unread
         oldest: dict[int, float] = {}
         size, seconds = 1, 1e-6
+        is_first = all(each.reached == math.inf for each in partitions.values())  # a sample, which is parsed
 
-        def wants(index: int, batch: Buffer) -> bool:
+        def wants(index: int, batch: Buffer) -> Buffer | None:
             nonlocal size
             header = parse_header(batch)
-            try:
-                body = bytes(batch[HEADER_SIZE:])
-                body = decompress(body, header.compression) if header.compression else body
-                decodes = self.decoder is not None and (self._saw_frames or _may_have_frames(body))
-            except (InvalidBatch, IndexError):
-                return True  # the consumer reports it
-            size += len(body) * min(header.count, len(windows[index])) // header.count
             oldest[index] = min(oldest.get(index, math.inf), header.max_timestamp)
-            return partitions[index].reached == math.inf or self._search.may_fit(body, decodes=decodes)
+            try:
+                body = body_of(batch, header)
+                size += len(body) * min(header.count, len(windows[index])) // header.count
+                decodes = self.decoder is not None and self._search.reads_content
+                if is_first or not self._patterns or (decodes and b"_schema_id" in body):
+                    return batch
+                if not (records := records_with(body, self._patterns, or_frames=decodes)):
+                    return None
+            except InvalidBatch:
+                return batch  # the consumer reports it
+            if sum(map(len, records)) > len(batch) * 0.9:
+                return batch
+            plain = replace(header, attributes=header.attributes - header.compression)
+            return rebuild(plain, b"".join(records), len(records))
 
         for records in consumer.read(windows, PATIENCE, wants):
             oldest[records[0].partition] = min(oldest.get(records[0].partition, math.inf), records[0].timestamp)
-            self._saw_frames = self._saw_frames or any(map(_begins_with_zero, records[-PAGE:]))
+            if is_first and self._lacks_decoder and UNDECODED not in self.notes and any(map(_has_schema, records)):
+                self.notes.append(UNDECODED)
             began = thread_time()
             for record in self._found(records):
-                found[record.partition].append(record)
+                (kept := found[index := record.partition]).append(record)
+                room[index] -= _size(record)
+                if len(kept) >= PAGE or room[index] < 0:
+                    full.add(index)
+                while len(kept) > (1 if room[index] < 0 else PAGE):
+                    room[index] += _size(kept.popleft())
             seconds += thread_time() - began  # only the search, which may decode: small windows make reading slower
         for index, each in partitions.items():
             each.found, width = found[index], each.window
-            if len(each.found) == PAGE:  # earlier ones may have been dropped, so their offsets stay unread
-                first, each.reached, width = each.found[0].offset, each.found[0].timestamp, PAGE
+            if index in full:
+                first, each.reached, width = each.found[0].offset, each.found[0].timestamp, len(each.found)
             else:
                 first, each.reached = windows[index].start, oldest.get(index, min(each.reached, 2.0**63))
                 width = min(32 * width, max(2_000, int(width * SLICE / seconds)), WINDOW)
@@ -185,7 +208,7 @@ class Browsing:
         found, left, size, deadline = [], dict(ranges), 0, monotonic() + SLICE
         for records in consumer.read(ranges, PATIENCE):
             found += (fitting := self._found(records))
-            size += _size(fitting)
+            size += sum(map(_size, fitting))
             for index, offset in {record.partition: record.offset for record in records}.items():
                 left[index] = range(offset + 1, left[index].stop)
             if size > SLICE_BYTES or monotonic() > deadline:
@@ -193,17 +216,9 @@ class Browsing:
         return found, {index: range(offsets.stop, offsets.stop) for index, offsets in left.items()}
 
 
-def _may_have_frames(body: bytes) -> bool:
-    """Look for a schema id in a header, or for the start of a frame whose id is below 131,072. Between records these
-    bytes stand only at the start of a batch. Larger ids are noticed in the first window, which is always parsed.
-    """
-    start = long_varint(body, 0)[1] + 3
-    return body.find(b"\0\0\0", start) >= 0 or body.find(b"\0\0\1", start) >= 0 or b"_schema_id" in body
+def _has_schema(record: ConsumerRecord) -> bool:
+    return any(id_size(getattr(record, part), dict(record.headers).get(name)) for part, name in ID_HEADERS.items())
 
 
-def _begins_with_zero(record: ConsumerRecord) -> bool:
-    return b"\0" in ((record.key or b"")[:1], (record.value or b"")[:1])
-
-
-def _size(records: list[ConsumerRecord]) -> int:
-    return sum(len(record.value) for record in records if record.value)
+def _size(record: ConsumerRecord) -> int:
+    return size_of(record.key, record.value, record.headers)

@@ -1,6 +1,9 @@
-"""Finds a record in a batch by its timestamp, without making an object of any record."""
+"""Finds records in a batch by their timestamps or their bytes, without making an object of any record."""
 
 from __future__ import annotations
+
+from collections.abc import Sequence
+from re import Pattern
 
 from . import compiled
 from .batch import BatchHeader, InvalidBatch, long_varint
@@ -37,3 +40,39 @@ def first_record_from(body: bytes, header: BatchHeader, timestamp: int, offset: 
     except IndexError:
         raise InvalidBatch("malformed", "a record goes beyond the end of its batch") from None
     return None
+
+
+def records_with(body: bytes, patterns: Sequence[Pattern[bytes]], *, or_frames: bool) -> list[bytes]:
+    """Return the encoded records that have all patterns. With `or_frames`, also those whose key or value has at least
+    five bytes and begins with a zero. The result may have other records too. Raises InvalidBatch.
+    """
+    found, at, size, find = [], 0, len(body), body.find
+
+    def next_hit(start: int) -> int:
+        """No record that ends before this position has all patterns."""
+        hits = (pattern.search(body, start) for pattern in patterns)
+        return max((hit.start() if hit else size for hit in hits), default=start)
+
+    hit = next_hit(0)
+    try:
+        while at < size and (or_frames or hit < size):
+            first = at
+            if (low := body[at]) < 128:
+                start = at + 1
+                at = start + (low >> 1)
+            elif (high := body[at + 1]) < 128:
+                start = at + 2
+                at += (low >> 1) + (high << 6) - 62
+            else:
+                length, start = long_varint(body, at)
+                at = start + max(length, 0)
+            if hit < at:
+                found.append(body[first:at])
+                hit = next_hit(at)
+            elif or_frames and find(0, start + 4, at - 5) >= 0:  # four bytes come before a key, and one after a value
+                found.append(body[first:at])
+    except IndexError:
+        at = size + 1
+    if at > size:
+        raise InvalidBatch("malformed", "a record goes beyond the end of its batch")
+    return found

@@ -20,7 +20,9 @@ import pytest
 
 from barnabas import Cluster, Producer
 from barnabas.cli.common.json_events import decode
+from barnabas.cli.common.record_search import Search
 from barnabas.cli.main import main
+from barnabas.client import ConsumerRecord
 from support.saved_text import FORMS
 
 Run = Callable[..., tuple[int, str, str]]
@@ -384,6 +386,33 @@ def orders(cluster: Cluster) -> str:
 def test_a_search_prints_the_records_that_fit(run: Run, orders: str, options: list[str], offsets: str) -> None:
     code, out, said = run("consume", orders, "--from-beginning", "--to-end", "--format", "{offset}", *options)
     assert (code, out.split(), said) == (0, offsets.split(), "")
+
+
+@pytest.mark.parametrize(
+    ("text", "value", "fits"),
+    [
+        ("Zoë 😀", rb"Zo\u00EB \uD83D\ude00", True),
+        ("a/b&c+", rb"a\/b\u0026c\u002B", True),
+        ('"to": "Zoë"', rb'{"to":"Zo\u00eb"}', True),
+        ('"to":"Zoë"', '{"to": "Zoë"}'.encode(), True),
+        ('say "a"\n', rb'"say \"a\"\n"', True),
+        (r"C:\new", rb"C:\new", True),
+        (r"C:\new", rb'"C:\\new"', True),
+        ("\udcff", b"\xff", True),
+        ("Zoë", rb"Zo\u00cb", False),
+        ("a: b", b"a:b", False),
+        ("\\" * 60 + "x", b"\\" * 200, False),
+    ],
+)
+def test_a_text_fits_each_spelling_in_json(text: str, value: bytes, fits: bool) -> None:
+    record = ConsumerRecord("orders", 0, 0, 0, None, value, ())
+    assert Search(None, [], text).found([record], None) == [record] * fits
+
+
+def test_a_search_for_a_framed_key_names_decode(run: Run, cluster: Cluster, topic: str) -> None:
+    with cluster.producer() as producer:
+        producer.send(topic, "plain", b"\0\0\0\0\1\x084711")
+    assert "--decode" in run("consume", topic, "--from-beginning", "--to-end", "--key", "4711")[2]
 
 
 def test_a_group_that_searches_continues_after_the_last_printed_record(run: Run, orders: str) -> None:

@@ -13,14 +13,17 @@ import pytest
 
 from barnabas import Cluster, Producer
 from barnabas.cli.console import browsing
+from barnabas.cli.console.forms import Form
 from barnabas.cli.console.server import ConsoleServer
 from barnabas.cli.console.site import Site
 from barnabas.cli.console.sources import Sources
 from barnabas.client import Access
 from barnabas.client.acls import acls_for
+from barnabas.client.offset_ranges import RangeConsumer
 from barnabas.cluster.access_files import export_access
 from barnabas.registry.framing import encoder
 from barnabas.registry.rest_client import RestClient
+from barnabas.storage.records.batch import HEADER_SIZE, Record, encode_batch, parse_header, rebuild
 from support.real_clusters import eventually
 
 
@@ -109,6 +112,23 @@ def test_a_search_finds_what_fits(web, fields, found):
     assert web.orders(**fields) == found
 
 
+def test_a_search_keeps_few_bytes_between_its_pages_and_loses_nothing(filled, monkeypatch):
+    monkeypatch.setattr(browsing, "KEPT_BYTES", 1)
+    with closing(Sources(filled.access, None, watches=False)) as sources:
+        search, offsets = browsing.Browsing(sources, Form(topic="kinds")), []
+        while search.has_older:
+            offsets += [record.offset for record in search.older(1)]
+            assert search.unread >= offsets[-1]
+    assert offsets == [4, 3, 2, 1, 0]
+
+
+def test_a_search_without_a_registry_says_that_it_cannot_decode(filled):
+    with closing(Sources(filled.access, None, watches=False)) as sources:
+        for topic, notes in {"kinds": [browsing.UNDECODED], "orders": []}.items():
+            search = browsing.Browsing(sources, Form(topic=topic, text='"item"'))
+            assert (search.older(), search.notes) == ([], notes)
+
+
 def test_a_long_search_comes_in_slices_with_progress(web, monkeypatch):
     monkeypatch.setattr(browsing, "SLICE", 0)
     unread = [answer["unread"] for answer in web.slices(topic="orders", key="none")]
@@ -127,21 +147,36 @@ def test_values_are_decoded_searched_and_not_rounded(web):
 
 
 @pytest.mark.parametrize("compression", ["none", "zstd"])
-def test_only_batches_that_cannot_fit_are_skipped(web, filled, compression):
-    """The records to find lie behind the first window, each in a batch of its own."""
+def test_only_records_that_cannot_fit_are_skipped(web, filled, compression):
+    """The records to find lie behind the first window, and the schema's id is large."""
     filled.create_topic(compression, 1)
-    framed = encoder(RestClient(filled.registry), "kinds-value", 1)(b'{"item": "deep"}')
-    with Producer(filled.access, compression=compression, linger_ms=0) as producer:
+    registry, subject = RestClient(filled.registry), ["subjects", "large", "versions"]
+    registry.call("PUT", ["mode", "large"], dict, {"mode": "IMPORT"}, force=True)
+    registry.call("POST", subject, dict, {"schema": '["long"]', "id": 0x7F010101, "version": 1})
+    framed = encoder(registry, "large", 1)(b"4711")
+    with Producer(filled.access, compression=compression, linger_ms=60_000) as producer:
         for value, key, headers in [(framed, None, ()), ("plain", "a key", ()), ("plain", None, {"name": b"1"})]:
-            producer.send(compression, value, key, headers=headers).result()
-        producer.send_many(compression, [(None, "filler")] * 200)
+            producer.send(compression, value, key, headers=headers)
+        producer.send_many(compression, [(None, r'{"to":"Zo\u00EB"}'), *[(None, "filler")] * 200])
     for fields, count in [
-        ({"text": '"item"'}, 1),
+        ({"text": "4711"}, 1),
         ({"text": "plain"}, 2),
+        ({"text": '"to": "Zoë"'}, 1),
         ({"key": "a key"}, 1),
         ({"header": "name=1"}, 1),
     ]:
         assert sum(answer["found"] for answer in web.slices(topic=compression, **fields)) == count, fields
+
+
+def test_a_range_ends_also_if_a_filter_leaves_only_earlier_records(filled):
+    def first_record(index, batch):
+        return rebuild(parse_header(batch), encode_batch([Record(None, b"")])[HEADER_SIZE:], 1)
+
+    filled.create_topic("sifted", 1)
+    with Producer(filled.access, linger_ms=60_000) as producer:
+        producer.send_many("sifted", [(None, "filler")] * 3)
+    with RangeConsumer(filled.access, "sifted", 1) as consumer:
+        assert list(consumer.read({0: range(1, 3)}, 10, first_record)) == []
 
 
 def test_an_export_has_the_lines_of_consume_with_the_oldest_first(web):

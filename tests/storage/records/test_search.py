@@ -1,13 +1,22 @@
-"""The search by time finds the record that the decoder finds, and survives any bytes."""
+"""The searches find the records that the decoder finds, and survive any bytes."""
 
+import re
 from contextlib import suppress
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.storage.records.batch import HEADER_SIZE, InvalidBatch, Record, decode_batch, encode_batch, parse_header
-from barnabas.storage.records.search import first_record_from
+from barnabas.storage.records.batch import (
+    HEADER_SIZE,
+    InvalidBatch,
+    Record,
+    decode_batch,
+    encode_batch,
+    parse_header,
+    rebuild,
+)
+from barnabas.storage.records.search import first_record_from, records_with
 
 pytestmark = pytest.mark.usefixtures("both_versions")
 
@@ -30,3 +39,15 @@ def test_any_bytes_raise_only_invalid_batch(body):
     with suppress(InvalidBatch):
         found = first_record_from(body, header, 9, 0)
         assert found is None or found[1] >= 9
+    with suppress(InvalidBatch):
+        assert b"".join(records_with(body, [], or_frames=False)) == body
+
+
+@pytest.mark.parametrize("size", [0, 100, 20_000])
+@pytest.mark.parametrize(("or_frames", "offsets"), [(False, [1, 6]), (True, [1, 3, 4, 6])])
+def test_only_records_with_all_patterns_or_a_frame_are_kept(size, or_frames, offsets):
+    filler, frame = b"x" * size, b"\0\x7f\x7f\x7f\x7f"
+    pairs = [(b"key", filler), (b"key", filler + b"ink"), (None, b"ink"), (frame, None), (filler or None, frame)]
+    batch = encode_batch([Record(*pair) for pair in [*pairs, (None, None), (b"key", b"ink")]], timestamp=5)
+    kept = records_with(batch[HEADER_SIZE:], [re.compile(b"key"), re.compile(b"ink")], or_frames=or_frames)
+    assert [one.offset for one in decode_batch(rebuild(parse_header(batch), b"".join(kept), len(kept)))] == offsets
