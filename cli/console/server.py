@@ -9,7 +9,6 @@ import re
 import secrets
 import sys
 from collections.abc import Callable
-from functools import partial
 from urllib.parse import parse_qsl
 
 from ...transport.http_server import HttpConnection, HttpServer, Request, Response
@@ -34,13 +33,17 @@ class ConsoleServer(HttpServer):
     """Calls `answer(method, page, form)` in a thread. The form has the query and the body."""
 
     def __init__(self, answer: Callable[[str, str, Form], Response]) -> None:
-        super().__init__(self._admitted, as_text, MAX_BODY, partial(print, file=sys.stderr))
+        super().__init__(self._admitted, as_text, MAX_BODY, self._log)
         self._answer = answer
         self._token = secrets.token_hex(16)
 
     @property
     def url(self) -> str:
         return f"http://{self.address}/{self._token}/"
+
+    def _log(self, text: str) -> None:
+        """People paste a traceback into a report while the console runs."""
+        print(text.replace(self._token, "SECRET"), file=sys.stderr)
 
     async def _admitted(self, request: Request) -> Response:
         path, _, query = request.target.partition("?")

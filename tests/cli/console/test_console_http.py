@@ -14,6 +14,7 @@ import pytest
 from barnabas import Cluster, Producer
 from barnabas.cli.console import browsing
 from barnabas.cli.console.forms import Form
+from barnabas.cli.console.pages import PAGES
 from barnabas.cli.console.server import ConsoleServer
 from barnabas.cli.console.site import Site
 from barnabas.cli.console.sources import Sources
@@ -293,6 +294,12 @@ def test_a_stranger_gets_nothing(web, request_line):
         status, text = web.request(method, target, **headers)
         assert status == 403 and len(text) < 100 and web.root[1:-2] not in text, (target, headers)
     assert "foreign" not in web.get("topics")
+
+
+def test_the_log_of_a_failure_lacks_the_token(web, monkeypatch, capsys):
+    monkeypatch.setitem(PAGES, "topics", None)
+    web.get("topics", 500)
+    assert "/topics" in (said := capsys.readouterr().err) and web.root not in said
 
 
 @pytest.mark.long
