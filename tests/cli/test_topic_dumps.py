@@ -9,9 +9,6 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
-from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
-from confluent_kafka.serialization import MessageField, SerializationContext
 
 from barnabas import Cluster, Producer
 from barnabas.cli.main import main
@@ -105,10 +102,15 @@ def test_another_cluster_gets_the_same_records_in_the_same_partitions(source, ta
     assert before == after and [one.key for one in after] == [LARGE_KEY, b"gone", b"", None]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("context", ["", "/contexts/.dev"])
 def test_confluent_kafka_reads_a_loaded_record_whose_schema_is_in_a_header(
     source, target, run, tmp_path, name, context
 ):
+    from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
+    from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+    from confluent_kafka.serialization import MessageField, SerializationContext
+
     where, value = SerializationContext(name, MessageField.VALUE, []), {"n": 1 << 30, "m": 7}
     source.create_topic(name, 1)
     with SchemaRegistryClient({"url": source.registry + context}) as client, source.producer() as producer:
@@ -201,6 +203,7 @@ def test_a_dump_means_the_same_however_it_was_saved(form):
     assert checked(FORMS[form]("\n" + SAMPLE)) == checked(SAMPLE.replace("\n\n", "\n").encode())
 
 
+@pytest.mark.long
 def test_a_damaged_dump_is_read_or_refused_with_its_line():
     """Each example changes some bytes, or replaces one value in a line with a value of another kind."""
     random, refused = Random(51), 0
