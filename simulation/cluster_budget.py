@@ -9,9 +9,9 @@ Then their node dies and restarts.
 Some disks may be *spoilt*: they lose or change flushed data. Bits flip, writes are lost or land in the wrong place, a
 flush does nothing, or the disk is replaced by an older copy or an empty one. Fewer than min.insync.replicas brokers get
 such a disk, so that another replica still has each record. It only happens with durability "fsync", and never to the
-metadata log, because voters must not forget their votes. The budget reports the damage to the oracle (`lossy_logs`).
-The oracle then accepts that these logs lose data. But the cluster must still have all acknowledged records, and no
-leader may lack them.
+metadata log or to a snapshot that it needs, because voters must not forget. The budget reports the damage to the oracle
+(`lossy_logs`). The oracle then accepts that these logs lose data. But the cluster must still have all acknowledged
+records, and no leader may lack them.
 
 One in ten seeds goes *beyond* the budget: any disk may be spoilt, also those with metadata. In these runs only two
 things are checked: consumers never read records that no producer sent, and the cluster reports lost records
@@ -22,8 +22,11 @@ from __future__ import annotations
 
 from ..actors.broker.log_directories import key_of
 from ..actors.metadata.internal_topics import INTERNAL_TOPICS
+from ..actors.metadata.snapshot import DIRECTORY as SNAPSHOTS
+from ..actors.metadata.snapshot import bases, path_of
+from ..actors.quorum.log import DIRECTORY as METADATA_LOG
 from .fault_budget import METADATA, Budget
-from .state_views import PartitionStateView
+from .state_views import PartitionStateView, raft_of
 from .workload import Run
 from .workloads.voters import VotersWorkload
 
@@ -76,6 +79,8 @@ class ClusterBudget(Budget):
             return run.workload.acknowledged > LEAST_WORK  # without data, damage would test nothing
         if path.partition("/")[0] == METADATA or host not in run.machines.brokers:
             return False
+        if path.partition("/")[0] == SNAPSHOTS and self._votes(host) and not self._spares_snapshot(host, path):
+            return False
         shape = run.swarm.shape
         if shape.durability == "os":  # with durability "os", power failures already lose enough data
             return False
@@ -85,6 +90,16 @@ class ClusterBudget(Budget):
         return len(spoilt) < shape.min_insync and all(
             self._others(state, spoilt) for state in run.metadata.partitions.values()
         )
+
+    def _spares_snapshot(self, name: str, path: str) -> bool:
+        """Return whether a controller has all its metadata without this snapshot."""
+        host = self._run.world.hosts[name]
+        raft = raft_of(host)
+        if self._run.oracle.lossy.is_damaged(name, SNAPSHOTS) or (raft is not None and raft.loading):
+            return False
+        segments = (int(file.removesuffix(".log")) for file in host.disk.list(METADATA_LOG) if file.endswith(".log"))
+        others = (end for end, epoch in bases(host.disk).items() if path_of(end, epoch) != path)
+        return max(others, default=0) >= min(segments, default=1 << 62)
 
     def _ready(self) -> bool:
         return all(workload.ready for workload in self._run.workloads.values())

@@ -9,6 +9,8 @@ import pytest
 from barnabas.actors.events.broker import LogDamaged
 from barnabas.actors.events.controller import BrokerRegisteredEvent
 from barnabas.actors.kernel import Event
+from barnabas.actors.metadata.snapshot import path_of
+from barnabas.actors.quorum.log import DIRECTORY
 from barnabas.simulation import beyond_budget, swarm_draw
 from barnabas.simulation.beyond_budget import BeyondChecker, missing, settle
 from barnabas.simulation.cluster_budget import LEAST_WORK
@@ -18,7 +20,9 @@ from barnabas.simulation.run import Options, Simulation, simulate
 from barnabas.simulation.schedule import Step
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.swarm_draw import SPOILING
+from barnabas.storage.log.segment import log_path
 from barnabas.storage.records.batch import encode_batch
+from support.calm_cluster import Calm
 from support.seeds import seeds
 
 
@@ -118,3 +122,15 @@ def test_a_misdirected_write_is_left_out_only_if_no_broker_could_notice_it() -> 
     assert passes_for_a_batch(foreign[:-1], own + second, 0), "both batches end with the same byte"
     assert not passes_for_a_batch(foreign[:-2], own + second, 0)
     assert not passes_for_a_batch(b"", own + second, 0)
+
+
+@pytest.mark.parametrize(("log_start", "spared"), [(70, [True, True]), (90, [True, False])])
+def test_within_the_budget_a_controller_keeps_a_snapshot_that_reaches_its_log(log_start, spared) -> None:
+    calm = Calm()
+    host, budget, paths = calm.standby, calm.sim.budget, [path_of(70, 1), path_of(90, 1)]
+    host.disk.rename(log_path(DIRECTORY, 0), log_path(DIRECTORY, log_start))
+    for path in paths:
+        host.disk.replace(path, b"image")
+    assert [budget.may_spoil(host.name, path) for path in paths] == spared
+    budget.spoilt(host.name, paths[0])
+    assert not budget.may_spoil(host.name, paths[1])
