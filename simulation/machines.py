@@ -7,6 +7,7 @@ from functools import partial
 from typing import cast
 
 from ..actors.broker.broker import Broker, BrokerConfig
+from ..actors.broker.cleaner import LOOK_MS
 from ..actors.controller.controller import ControllerConfig
 from ..actors.groups.settings import GroupCoordinatorSettings
 from ..actors.kernel import Actor
@@ -45,6 +46,7 @@ class Machines:
         self.first_level = shape.level  # the cluster level of the new cluster
         self.snapshot_records = shape.snapshot_records
         self.last_epoch = LAST_EPOCH  # of transactional producers
+        self.cleaner_look_ms = LOOK_MS
         self.stray_grace_ms = 60_000  # after its start, a broker keeps the logs of deleted topics for this time
         self.login: LoginSettings | None = None  # None: Kafka clients need no login
         self.brokers = [f"b{number}" for number in range(shape.first_id, shape.first_id + shape.brokers)]
@@ -159,4 +161,5 @@ class Machines:
             )
             actors |= broker_actors(boot.name, broker, self.group_settings, serves_kafka=kafka)
             cast("TransactionCoordinator", actors["transactions"]).last_epoch = self.last_epoch
+            cast("Broker", actors[BROKER]).cleaner.look_ms = self.cleaner_look_ms
         return actors

@@ -20,6 +20,7 @@ PREMISES = (
     "T10", "V1 late EndTxn", "V1 late TxnOffsetCommit", "ABORTED", "LSO", "LSO behind", "READ", "READ compacted",
     "EXPLAINED", "K1", "LEVEL", "LOST", "REBORN", "REFUSED", "REPORTED",
     "B1", "B2", "B3", "B3 offsets", "B4", "B4 schema", "B5", "backup cuts again", "backup dies", "backup undoes",
+    "backup meets a cleaner", "backup meets an election",
 )  # fmt: skip
 """Every name that a checker gives to `premise`. A test compares this list with the source."""
 

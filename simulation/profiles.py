@@ -39,8 +39,7 @@ PROFILES = {
         (("transactions", "backups"),),
         figures={
             "transactions": {
-                "every_us": 150_000,
-                "segment_bytes": 400,
+                "every_us": 120_000,
                 "timeout_ms": 700,
                 "trouble": 0.05,
                 "abandons": False,

@@ -281,8 +281,6 @@ class Simulation:
             workload.heal()
         if self.brief:
             last = self.workloads["backups"]
-            for workload in workloads:
-                workload.finish()
             return [] if self._until(lambda: not last.converged()) else [self._late(last.converged() or "")]
         well = Convergence(self)
         if wrong := self._works(well):

@@ -80,6 +80,7 @@ class Cleaner:
         self._cleaning: LogCompaction | None = None
         self._job_started_at = Millis(0)  # when the running job was started
         self.serving = False  # whether this broker has worked for clients since the previous slice
+        self.look_ms = LOOK_MS  # short simulations lower it
         self._next_position = 0  # the position of the next partition in the round
         self._backoff_until: dict[Partition, Millis] = {}  # partitions to skip until this time, after a failure
 
@@ -94,7 +95,7 @@ class Cleaner:
 
     def start(self, ctx: Context) -> None:
         """Start to look for logs to clean."""
-        ctx.set_timer(CleanerTimer(), LOOK_MS)
+        ctx.set_timer(CleanerTimer(), self.look_ms)
 
     def on_timer(self, ctx: Context, *, may_begin: bool = True) -> None:
         """Continue the present cleaning, or look for the next log. After a jump of the wall clock no cleaning may
@@ -107,7 +108,7 @@ class Cleaner:
         except PARTITION_ERRORS as error:
             assert self._replica is not None, "only a log that is being cleaned can fail"
             self._on_failure(self._replica.partition, error, ctx)
-            ctx.set_timer(CleanerTimer(), LOOK_MS)
+            ctx.set_timer(CleanerTimer(), self.look_ms)
 
     def on_job(self, done: JobDone, ctx: Context) -> bool:
         """Handle the result of a slice. Return False if the job belongs to another object."""
@@ -146,11 +147,11 @@ class Cleaner:
     def _proceed(self, ctx: Context) -> None:
         cleaning, replica = self._cleaning, self._replica
         if cleaning is None or replica is None:
-            ctx.set_timer(CleanerTimer(), LOOK_MS)
+            ctx.set_timer(CleanerTimer(), self.look_ms)
             return
         if self._replicas.get(replica.partition) is not replica or replica.damaged:
             self._cleaning = self._replica = None  # the replica was closed, so its directory must not be used any more
-            ctx.set_timer(CleanerTimer(), LOOK_MS)
+            ctx.set_timer(CleanerTimer(), self.look_ms)
             return
         if not cleaning.over and room_for_records(ctx.disk) <= 0:
             cleaning.abandon(FULL)

@@ -44,8 +44,8 @@ def _of_voters(name: str, history: str, what: str, *invariants: str) -> Bug:
     return Bug(name, 0, history, what, invariants, workload="voters")
 
 
-def _of_backups(name: str, what: str, *invariants: str, workload: str = "backups") -> Bug:
-    return Bug(name, 0, "a prototype of backups", what, invariants, workload=workload)
+def _of_backups(name: str, what: str, *invariants: str) -> Bug:
+    return Bug(name, 0, "a prototype of backups", what, invariants, workload="backups")
 
 
 BUGS = (
@@ -345,9 +345,6 @@ BUGS = (
     _of_voters("no-vote-for-strangers", "Raft thesis §4.1", "a voter ignores those that its log lacks", "L1", "L3"),
     _of_voters("snapshot-without-voters", "KIP-853", "a snapshot lacks the voters, so the founders return", "Q4", "R5"),
     _of_backups("cut-tears-transactions", "a backup ends between the markers of a transaction", "B3"),
-    _of_backups(
-        "cleaner-passes-the-cut", "the cleaner removes a value for one that the backup lacks", "B2", "B3",
-        workload="backups and cleaners",
-    ),
+    _of_backups("cleaner-passes-the-cut", "the cleaner removes a value for one that the backup lacks", "B2", "B3"),
     _of_backups("restored-transactions-hang", "a restored transaction stays open without its coordinator", "B3"),
 )  # fmt: skip

@@ -17,7 +17,6 @@ from contextlib import contextmanager
 import msgspec
 from msgspec.structs import replace
 
-from ..profiles import PROFILES
 from ..report import Report
 from ..run import Options, simulate
 from ..scenarios.replication import play
@@ -53,9 +52,6 @@ and cleaners never wait.
 
 HUNTING = Options(intense=True, converge_s=20.0, figures=FIGURES)
 """The options of searches. Many short runs of small clusters find more bugs than a few long runs."""
-
-BACKUP_SEGMENTS = {"backups": 1 << 20, "backups and cleaners": 400}
-"""The segment sizes in searches for bugs of backups. With small ones, cleaners spoil most cuts of a slow backup."""
 
 PERFORMANCES = 5
 """How often a scenario is played, each time with other sizes and delays. Some bugs only appear with certain batch
@@ -101,13 +97,13 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
     for bug in filter(None, map(named, names)):
         by_workload.setdefault(bug.workload, []).append(bug.name)
     for workload, sought in sorted(by_workload.items()):
-        options = hunting(workload)
+        options, seconds = hunting(workload), _seconds(workload)
         with reached({name: BUG_SOURCES[name] for name in sought}) as concerned:
-            clean = simulate(seed, SECONDS, options)
+            clean = simulate(seed, seconds, options)
         simulated_s += clean.simulated_s
         for name in [name for name in sought if clean.ok and name in concerned]:
             with injected(name):
-                report = simulate(seed, SECONDS, options)
+                report = simulate(seed, seconds, options)
             simulated_s += report.simulated_s
             if not report.ok:
                 found[name] = _blamed(report, name)
@@ -116,12 +112,13 @@ def sweep(seed: int, names: Sequence[str]) -> Sweep:
 
 def hunting(workload: str) -> Options:
     """Return the options of a search for the bugs that need this workload; "" for all other bugs."""
-    if workload in BACKUP_SEGMENTS:
-        logs: Settings = {"policy": "compact", "partitions": 2, "segment_bytes": BACKUP_SEGMENTS[workload]}
-        slow: Settings = {"copiers": 1, "deaths": 0.0, "one_by_one": True, "pause_us": 30_000, "stalls": 0.3}
-        transactions = PROFILES["backups"].figures["transactions"] | logs
-        return Options(profile="backups", figures={"transactions": transactions, "backups": slow})
+    if workload == "backups":
+        return Options(profile="backups")
     return replace(HUNTING, workloads=(workload,)) if workload else HUNTING
+
+
+def _seconds(workload: str) -> float:
+    return 1.2 if workload == "backups" else SECONDS
 
 
 def _blamed(report: Report, name: str) -> Report:
@@ -133,11 +130,12 @@ def _blamed(report: Report, name: str) -> Report:
 
 def hunt(bug: Bug, seeds: int = SEEDS, first: int = 1) -> Hunt:
     """Run seeds with this bug until an invariant is violated. Seeds that also fail without the bug do not count."""
+    seconds = _seconds(bug.workload)
     for number in range(1, seeds + 1):
         seed = first + number - 1
         with injected(bug.name):
-            report = simulate(seed, SECONDS, hunting(bug.workload))
-        found = not report.ok and simulate(seed, SECONDS, hunting(bug.workload)).ok
+            report = simulate(seed, seconds, hunting(bug.workload))
+        found = not report.ok and simulate(seed, seconds, hunting(bug.workload)).ok
         if found or number == seeds:
             return Hunt(bug, number, found, _blamed(report, bug.name))
     raise AssertionError("at least one seed is run")

@@ -1,8 +1,9 @@
 """A workload that backs up the workload `transactions`, again and again, into a store in memory.
 
-A backup pauses between its steps, so that the cluster changes under it. It may die at each step, and the next one goes
-on. In some runs two backups share the place without a lock, as in S3. Backups are pruned meanwhile. Schemas are written
-to `_schemas`, and records that need them. After the faults, one more backup must succeed.
+A backup pauses between the steps of a cut, so that transactions commit there. After a cut it may stall, while all keys
+are overwritten for the cleaner, or a broker restarts. It may die at each step, and the next one goes on. In some runs
+two backups share the place without a lock, as in S3. Backups are pruned meanwhile. Schemas are written to `_schemas`,
+and records that need them. After the faults, one more backup must succeed.
 """
 
 from __future__ import annotations
@@ -11,13 +12,15 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from random import Random
-from typing import ClassVar
+from typing import ClassVar, cast
 
 from msgspec.structs import replace
 
 from ...actors.clients.commands import AlterCluster, SendRecords
 from ...actors.clients.courier import Answers, Courier, Exchange
+from ...actors.events.broker import LogCompacted
 from ...actors.kernel import Actor
+from ...actors.messages.consume import Consume
 from ...actors.messages.envelope import Partition
 from ...cluster.backup.copier import SCHEMAS, Copier, Plan
 from ...cluster.backup.create import ChunkWriter
@@ -27,15 +30,18 @@ from ...cluster.backup.source import Source
 from ...storage.disk.interface import Buffer
 from ...storage.records.batch import Record
 from ..invariants.backups import NEEDS_SCHEMA, BackupsChecker, restored
+from ..moves.processes import Stopped
 from ..state_views import broker_of
 from ..swarm import Settings, Shape
 from ..transaction_history import INPUT, TABLE
 from ..workload import Command, Run, Workload
-from .transactions import ADMIN, PLAIN, WritePlain
+from .transactions import ADMIN, PLAIN, TransactionsWorkload, WritePlain
 
 ANSWER_MS, PATIENCE_MS = 400, 5_000
 FIRST_US = 600_000  # by then transactions run
-STALL_US = 1_100_000  # a cleaner looks for work once a second
+LOOK_MS, STALL_US = 40, 120_000  # a cleaner looks for work so often, and ends it within a stall
+SLOW_CUTS = 2  # later cuts of a backup have no pauses, so that one succeeds
+KEYS = range(1, 5)
 
 
 class MemoryStore:
@@ -97,9 +103,11 @@ class BackupsWorkload(Workload):
         return {
             "copiers": random.choice((1, 1, 2)),
             "chunk_bytes": random.choice((300, 2_000, 1 << 20)),
-            "pause_us": random.choice((2_000, 10_000, 30_000)),
-            "stalls": random.choice((0.0, 0.0, 0.3)),  # right after a cut; at other steps it is rare
+            "pause_us": random.choice((40_000, 80_000)),
+            "stalls": random.choice((0.0, 0.5, 1.0)),  # the share of the first cuts
+            "restarts": random.choice((0.0, 0.3)),  # the same
             "deaths": random.choice((0.0, 0.01, 0.03)),
+            "cleans_coordinators": random.random() < 0.3,  # their cleaners spoil most slow cuts
             "one_by_one": random.random() < 0.5,  # the requests of one step reach their brokers at different times
         }
 
@@ -111,7 +119,11 @@ class BackupsWorkload(Workload):
         super().__init__(run, settings)
         self.checker = next(each for each in run.oracle.checkers if isinstance(each, BackupsChecker))
         self.place = Place(MemoryStore())
-        self.succeeded = False  # a backup that began after the faults has finished
+        run.machines.cleaner_look_ms = LOOK_MS
+        if not settings["cleans_coordinators"]:
+            for prefix in ("offsets.topic", "transaction.state.log"):
+                del run.machines.static_configs[f"{prefix}.segment.bytes"]
+        self.succeeded = False  # a backup has finished that began after the faults and one more commit
         self.clients = [f"backup{number}" for number in range(1, int(settings["copiers"]) + 1)]
         for name in self.clients:
             self.mortal_host(name, "courier", partial(self._process, name), [])
@@ -132,10 +144,26 @@ class BackupsWorkload(Workload):
         self.every(lambda: self.chance.randrange(160_000), self._overwrite_a_key)
 
     def _overwrite_a_key(self) -> None:
-        self.ask(WritePlain(TABLE, 0, self.chance.randint(1, 4)))
+        self.ask(WritePlain(TABLE, 0, self.chance.choice(KEYS)))
+
+    def overwrite_all_keys(self) -> None:
+        """The new values fill a segment."""
+        size = int(self.transactions.settings["segment_bytes"]) // len(KEYS)
+        records = [Record(b"%d" % key, b"%*d" % (size, self.world.now)) for key in KEYS]
+        self.world.tell(PLAIN, "producer", SendRecords(TABLE, records, (), 0))
 
     def converged(self) -> str | None:
         return None if self.succeeded else "L8: no backup succeeds"
+
+    @property
+    def transactions(self) -> TransactionsWorkload:
+        return cast("TransactionsWorkload", self.run.workloads["transactions"])
+
+    def epochs(self) -> dict[Partition, int]:
+        return {partition: state.leader_epoch for partition, state in self.run.metadata.partitions.items()}
+
+    def cleanings(self) -> int:
+        return self.run.oracle.events[LogCompacted.__name__]
 
     def starts(self) -> dict[tuple[str, int], int]:
         """Return the highest log start of each partition among the running brokers, or else its high watermark."""
@@ -157,39 +185,55 @@ class _Process:
         self._unsent: list[Exchange] = []
         self._answers: Answers = {}
         self._cuts = 0
+        self._in_cut = False  # whether the present step asks for the ends of logs
+        # A replay draws no commands, so the choices of a process need their own stream.
+        self._chance = self._world.random(f"backups/{name}/{self._world.hosts[name].life}")
 
     def later(self, delay_us: int, action: Callable[[], None]) -> None:
         self._world.later(self._world.hosts[self._name], delay_us, action)
 
     def begin(self) -> None:
         workload, world = self._workload, self._world
-        number, bases = workload.place.begin(full=workload.chance.random() < 0.4)
-        source = Source(workload.run.machines.brokers, workload.chance, ANSWER_MS)
+        number, bases = workload.place.begin(full=self._chance.random() < 0.4)
+        source = Source(workload.run.machines.brokers, self._chance, ANSWER_MS)
         plan = Plan(number, (), False, int(workload.settings["chunk_bytes"]), PATIENCE_MS)
-        save = ChunkWriter(workload.place, number, workload.chance, None).save
+        save = ChunkWriter(workload.place, number, self._chance, None).save
         self._copier = Copier(source, plan, bases, save, lambda: world.now // 1000, lambda: world.now // 1000)
-        self._before, self._calm = workload.checker.committed(), workload.run.nemesis.healed
-        self._steps = self._copier.run()
+        self._before, self._calm = workload.checker.committed(), workload.transactions.recovered
+        self._epochs, self._cleanings = workload.epochs(), workload.cleanings()
+        self._steps, self._cuts = self._copier.run(), 0
         self._send(next(self._steps))
 
     def _send(self, exchange: Exchange) -> None:
         workload, self._answers = self._workload, {}
+        reads = (request for _, request in exchange.requests.values() if isinstance(request, Consume))
+        self._in_cut = any(read.partitions[0].offset < 0 for read in reads)
         parts = [Exchange({number: each}, exchange.timeout_ms) for number, each in exchange.requests.items()]
         self._unsent = parts if parts and workload.settings["one_by_one"] else [exchange]
-        workload.chance.shuffle(self._unsent)
+        self._chance.shuffle(self._unsent)
         self._proceed()
 
     def answered(self, answers: Answers) -> None:
-        workload, chance = self._workload, self._workload.chance
+        workload, chance = self._workload, self._chance
         self._answers |= answers
-        if workload.run.nemesis.healed:
-            self.later(0, self._proceed)
-        elif chance.random() < float(workload.settings["deaths"]):
+        if not workload.run.nemesis.healed and chance.random() < float(workload.settings["deaths"]):
             self._world.at(0, self._die)
+        elif self._in_cut and self._copier.cuts < SLOW_CUTS:
+            parts = len(workload.run.machines.brokers) if workload.settings["one_by_one"] else 1
+            self.later(chance.randrange(int(workload.settings["pause_us"]) // parts), self._proceed)
         else:
-            fresh, self._cuts = self._copier.cuts > self._cuts, self._copier.cuts
-            stalls = chance.random() < float(workload.settings["stalls"]) * (1 if fresh else 0.01)
-            self.later(STALL_US if stalls else chance.randrange(int(workload.settings["pause_us"])), self._proceed)
+            self.later(0, self._proceed)
+
+    def _after_the_cut(self) -> int:
+        """Change the cluster before the copy of a first cut. Return how long the backup stalls."""
+        workload, chance = self._workload, self._chance
+        stalls, restarts = (chance.random() < float(workload.settings[name]) for name in ("stalls", "restarts"))
+        broker = chance.choice(workload.run.machines.brokers)
+        for delay_us in (0, 20_000) if stalls else ():  # the second write ends the segment of the first
+            self._world.at(delay_us, workload.overwrite_all_keys)
+        if restarts and workload.run.has_faults and not workload.run.replays:  # a schedule has this fault
+            workload.run.nemesis.later(1, Stopped(broker))
+        return STALL_US if stalls or restarts else 0
 
     def _die(self) -> None:
         self._workload.checker.premise("backup dies")
@@ -211,13 +255,14 @@ class _Process:
             except StopIteration as done:
                 self._finish(done.value)
             else:
-                if workload.chance.random() < 0.1:
+                if self._chance.random() < 0.1:
                     workload.place.note_progress(self._copier.progress())
-                self._send(exchange)
+                fresh, self._cuts = self._copier.cuts == 1 > self._cuts, self._copier.cuts
+                self.later(self._after_the_cut() if fresh else 0, partial(self._send, exchange))
                 return
         except BackupError:
             workload.failures["backup"] = workload.failures.get("backup", 0) + 1
-        self.later(workload.chance.randrange(50_000), self.begin)
+        self.later(self._chance.randrange(50_000), self.begin)
 
     def _finish(self, manifest: Manifest) -> None:
         workload = self._workload
@@ -225,6 +270,10 @@ class _Process:
         workload.succeeded |= self._calm
         if self._copier.cuts > 1:
             workload.checker.premise("backup cuts again")
+        if any(workload.epochs().get(partition) != epoch for partition, epoch in self._epochs.items()):
+            workload.checker.premise("backup meets an election")
+        if workload.cleanings() > self._cleanings:
+            workload.checker.premise("backup meets a cleaner")
         if manifest.undone:
             workload.checker.premise("backup undoes")
         workload.checker.spared(workload.place)
@@ -232,5 +281,5 @@ class _Process:
             found = restored(workload.place, workload.place.manifest())
         except BackupError as error:
             workload.checker.violated("B1", str(error))
-        compacted = "compact" in str(workload.run.swarm.workloads["transactions"]["policy"])
+        compacted = "compact" in str(workload.transactions.settings["policy"])
         workload.checker.judge(self._before, found, compacted, workload.starts())

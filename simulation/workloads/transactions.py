@@ -191,6 +191,7 @@ class TransactionsWorkload(Workload):
         self._missing = set(TOPICS)
         self._ids = {f"w{n}{twin}": f"w{n}" for n in range(1, int(settings["writers"]) + 1) for twin in "ab"}
         self._owing = set(self._ids.values())  # the ids of writers that have not committed since the last fault
+        self.recovered = False  # whether any transaction has committed since the last fault
         self._stages = ["s1", "s2"]
         self._ids |= {name: name for name in self._stages}
         self._abandons = bool(settings.get("abandons"))  # this is still to come
@@ -307,6 +308,7 @@ class TransactionsWorkload(Workload):
         self.checker.told(transaction, commit)
         if commit and self.run.nemesis.healed:
             self._owing.discard(transaction.session.transactional_id)
+            self.recovered = True
 
     @property
     def ready(self) -> bool:

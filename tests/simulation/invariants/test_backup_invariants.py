@@ -5,9 +5,10 @@ from functools import cache
 
 import pytest
 
+from barnabas.simulation.historic_bugs.bugs import injected
 from barnabas.simulation.invariants.backups import restored
 from barnabas.simulation.oracle import Violation
-from barnabas.simulation.run import Options, Simulation, simulate
+from barnabas.simulation.run import Options, Simulation, replay, simulate
 from barnabas.simulation.transaction_history import INPUT, OUTPUT, TABLE
 
 FIGURES = {
@@ -72,7 +73,21 @@ def test_a_forged_violation_is_found(invariant, forge):
         check()
 
 
+@pytest.mark.long
+def test_a_schedule_plays_the_same_backups():
+    options = Options(profile="backups", settle=False, figures={"backups": {"stalls": 1.0, "restarts": 1.0}})
+    report = simulate(1, 1.2, options)
+    assert replay(report.schedule, options).trace == report.trace
+
+
+@pytest.mark.long
+def test_seeds_find_the_key_that_a_cleaner_removes_beside_a_backup():
+    options = Options(profile="backups", figures={"backups": {"stalls": 1.0, "cleans_coordinators": False}})
+    with injected("cleaner-passes-the-cut"):
+        assert any("B2 " in "".join(simulate(seed, 1.2, options).violations) for seed in range(1, 21))
+
+
 @pytest.mark.search
 @pytest.mark.parametrize("seed", range(1, 21))
 def test_backups_keep_their_promises_under_faults(seed):
-    assert simulate(seed, 6, Options(profile="backups")).violations == []
+    assert simulate(seed, 3, Options(profile="backups")).violations == []
