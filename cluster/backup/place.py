@@ -34,6 +34,10 @@ def _path(number: int, suffix: str = "json") -> str:
     return f"backups/{number:08}.{suffix}"
 
 
+def _are_stored(chunks: list[Chunk], sizes: dict[str, int]) -> bool:
+    return all(sizes.get(chunk.name) == chunk.size for chunk in chunks)
+
+
 class Place:
     def __init__(self, store: Store) -> None:
         self.store = store
@@ -105,7 +109,7 @@ class Place:
         sizes = self.store.sizes(f"chunks/{newest + 1:08}" if full else "chunks") if bases else {}
         for topic in (topic for base in bases for topic in base.topics):
             for index, log in enumerate(topic.partitions):
-                if any(sizes.get(chunk.name) != chunk.size for chunk in log.chunks):
+                if not _are_stored(log.chunks, sizes):
                     topic.partitions[index] = SavedLog()
         return newest + 1, bases
 
@@ -125,15 +129,24 @@ class Place:
 
     def prune(self, keep: int) -> Pruned:
         """Delete all but the newest backups, and the chunks that no backup needs. Raises BackupError before it deletes
-        anything if a manifest that stays cannot be read.
+        anything if a manifest that stays cannot be read, or if each backup that stays has lost a chunk.
         """
         assert keep > 0, "a running backup uses the newest one"
         numbers = self.existing()
-        needed = {chunk.name for number in numbers[-keep:] for chunk in self.manifest(number).chunks()}
+        sizes, complete = self.store.sizes("chunks"), False
+        needed: set[str] = set()
+        for number in numbers[-keep:]:
+            chunks = list(self.manifest(number).chunks())
+            needed.update(chunk.name for chunk in chunks)
+            complete = complete or _are_stored(chunks, sizes)
+        if not complete:
+            raise BackupError(
+                f"each backup that would stay in {self.store.name} has a missing or short file: make a new one first."
+            )
         for number in numbers[:-keep]:
             self.store.delete(_path(number))
         count = size = 0
-        for name, length in (self.store.sizes("backups") | self.store.sizes("chunks")).items():
+        for name, length in (self.store.sizes("backups") | sizes).items():
             own = _OWN_FILE.fullmatch(name)
             if own and int(own[1]) <= numbers[-1] and name not in needed:
                 self.store.delete(name)

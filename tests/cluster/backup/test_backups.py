@@ -226,6 +226,15 @@ def test_a_changed_manifest_stops_prune_but_not_the_next_backup(barnabas, place,
     assert [each["backup"] for each in json.loads(barnabas("backup", "list", place, "--json", code=1))] == [2]
 
 
+def test_prune_deletes_no_intact_backup_for_a_damaged_one(barnabas, place, create):
+    create("--full")
+    next(place.glob("chunks/00000002/*")).unlink()
+    before = files(place)
+    barnabas("backup", "prune", place, "--keep", 1, code=1)
+    assert "missing or short" in barnabas.said
+    assert files(place) == before
+
+
 def test_a_full_disk_harms_no_backup_and_leaves_no_cluster(barnabas, place, create, monkeypatch):
     def full(*_, **__):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
