@@ -6,6 +6,7 @@ A manifest comes from outside, and its names become paths. So `decode` checks al
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Annotated
 
 import msgspec
@@ -132,6 +133,11 @@ def _shown(text: str) -> str:
     return "".join(letter if letter.isprintable() else "?" for letter in text[:300])
 
 
+def _in_order(log: SavedLog) -> bool:
+    """Ctrl-C may come between the storing of a chunk and the new `end`. The next backup would add that chunk again."""
+    return all(one < other for one, other in pairwise([*(chunk.end for chunk in log.chunks), log.end + 1]))
+
+
 def _problems(manifest: Manifest) -> Iterator[str]:
     topics = manifest.topics
     yield from filter(None, (name_problem(topic.name) for topic in topics))
@@ -143,5 +149,7 @@ def _problems(manifest: Manifest) -> Iterator[str]:
         yield from validate(topic.configs)
         if any(log.start > log.end or log.last_epoch > log.leader_epoch for log in topic.partitions):
             yield f"a partition of {topic.name} has impossible offsets or epochs"
+        if not all(map(_in_order, topic.partitions)):
+            yield f"the chunks of a partition of {topic.name} overlap, or go beyond its end"
         if topic.name == TRANSACTIONS or (topic.name == GROUP_OFFSETS and any(log.end for log in topic.partitions)):
             yield f"it has records of {topic.name}"

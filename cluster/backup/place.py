@@ -118,10 +118,14 @@ class Place:
         self.store.put(_path(manifest.number, "partial"), encode(manifest), replace=True)
 
     def finish(self, manifest: Manifest) -> None:
-        """All its chunks must be stored. Raises BackupError if another backup was faster."""
-        number = manifest.number
+        """All its chunks must be stored. Raises BackupError if another backup was faster, or this one is invalid."""
+        number, data = manifest.number, encode(manifest)
+        try:
+            decode(data)
+        except ValueError as error:
+            raise BackupError(f"the backup is not stored, because its manifest {error}") from None
         # The manifest of the faster one may be pruned already, and with it the chunks of this one.
-        if max(self.numbers(), default=0) >= number or not self.store.put(_path(number), encode(manifest)):
+        if max(self.numbers(), default=0) >= number or not self.store.put(_path(number), data):
             raise BackupError(f"another backup to {self.store.name} has finished first: this one is not needed.")
         self.store.delete(_path(number, "partial"))
 

@@ -139,6 +139,18 @@ def test_an_interrupted_backup_goes_on(original, tmp_path):
     assert 0 < new == sum(chunk.size for chunk in manifest.chunks()) - sum(copied)
 
 
+def test_a_chunk_that_an_interruption_has_half_noted_is_not_stored_twice(original, place):
+    backups = Place(store.open_store(place))
+    noted = msgspec.structs.replace(backups.manifest(), number=2)
+    log = noted.topics[-1].partitions[0]
+    log.end, log.last_epoch = log.chunks[-1].end - 1, -1
+    backups.note_progress(noted)
+    with pytest.raises(BackupError, match="go beyond its end"):
+        backups.finish(noted)
+    ends = [chunk.end for chunk in creating.create(original.access, backups).manifest.topics[-1].partitions[0].chunks]
+    assert ends == sorted(set(ends))
+
+
 def test_a_rate_makes_the_backup_wait_for_its_bytes(original, tmp_path, monkeypatch):
     pauses = []
     monkeypatch.setattr(creating, "monotonic", lambda: 0.0)
