@@ -157,17 +157,18 @@ def load(
     config, manifest = formatted.config, backup.manifest
     if manifest.level > config.level:
         raise BackupError(f"the backup needs cluster level {manifest.level}: remove `level` from [cluster].")
-    image, nodes = _image(backup, formatted), nodes or config.nodes
+    nodes = nodes or config.nodes
     with ExitStack() as stack:
         disks = {node.id: stack.enter_context(closing(RealDisk(config.data_of(node)))) for node in nodes}
         for disk in disks.values():
             disk.lock()
             identity = read_identity(disk)
             assert identity is not None, "the directory is formatted"
-            write_identity(disk, replace(identity, level=FORMAT_OF_LEVEL[image.level]))
+            write_identity(disk, replace(identity, level=FORMAT_OF_LEVEL[manifest.level]))
             flush_now(disk)
             disk.rename(IDENTITY, RESTORING)
             flush_now(disk)
+        image = _image(backup, formatted)  # only now, because it takes long with many partitions
         try:
             _write_logs(backup, image, disks, progress)
         except (InvalidBatch, ValueError) as error:

@@ -264,15 +264,17 @@ def test_a_full_disk_harms_no_backup_and_leaves_no_cluster(barnabas, place, crea
     assert files(place) == before
 
 
-def test_no_cluster_starts_after_a_restore_was_killed(place, tmp_path):
-    def die(size):
+@pytest.mark.parametrize("step", ["_image", "fill"])
+def test_no_cluster_starts_after_a_restore_was_killed(place, tmp_path, monkeypatch, step):
+    def die(*_):
         shutil.copytree(tmp_path / "new", tmp_path / "killed")
         (tmp_path / "new/notes").write_text("of a person")
         raise KeyboardInterrupt
 
     config = load(ROOT / "configs/single.toml").with_data(str(tmp_path / "new"))
+    monkeypatch.setattr(restoring, step, die)
     with pytest.raises(KeyboardInterrupt):
-        restoring.restore(restoring.for_a_test(place, None), config, None, die)
+        restoring.restore(restoring.for_a_test(place, None), config, None, lambda size: None)
     assert os.listdir(tmp_path / "new") == ["notes"]
     with pytest.raises(ClusterRefused, match="restore again"):
         Cluster(1, data=tmp_path / "killed", isolation="thread").start()
