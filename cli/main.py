@@ -48,6 +48,7 @@ _HEADINGS = {
 }  # fmt: skip
 # Scripts run these commands many times, so they load only their own family.
 _OF_SCRIPTS = {
+    "backup": "backup",
     "consume": "consume",
     "group": "groups",
     "health": "health",

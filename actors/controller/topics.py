@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from random import Random
@@ -19,6 +18,8 @@ from ..metadata.internal_topics import INTERNAL_TOPICS, internal_topic
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..metadata.state import TopicState
 from ..metadata.topic_configs import normalized, validate
+from ..metadata.topic_names import MAX_NAME as MAX_NAME
+from ..metadata.topic_names import name_problem as name_problem
 from .admin_requests import NO_TOPIC, AdminRequestRefused, AdminResult, topic_named
 from .configs import check_kafka_bounds
 from .creations import Creations, unified
@@ -28,11 +29,9 @@ from .reassignments import check_replicas
 from .refused_topics import check_automatic_creation, creation_of
 from .write_queue import ControllerResult
 
-MAX_NAME = 249  # as in Kafka: with a partition's number it must fit into a file name
 MAX_PARTITIONS = 10_000  # as many as Kafka creates at once; more would block the controller for too long
 MAX_REPLICATION = 32_767  # an int16 in Kafka's protocol
 NO_DELETION = f"Topics cannot be deleted, because {DELETE_TOPICS} is false."
-_NAME = re.compile(r"[A-Za-z0-9._-]+", re.ASCII)
 
 
 def create(image: MetadataImage, request: CreateTopic, creations: Creations, ctx: Context) -> AdminResult:
@@ -146,19 +145,6 @@ def create_internal(
         return InternalTopicCreated(message.id, ErrorCode.NONE, topic_id, image.controller)
 
     return ControllerResult(records, f"a client asked broker {message.broker} for a coordinator", reply)
-
-
-def name_problem(name: str) -> str | None:
-    """Return why this is not a valid topic name, as a sentence; None if it is valid. The rules are Kafka's."""
-    if not name:
-        return "A topic needs a name."
-    if name in {".", ".."}:
-        return f"A topic cannot be called {name!r}."
-    if len(name) > MAX_NAME:
-        return f"The name of a topic has at most {MAX_NAME} characters, this one has {len(name)}."
-    if not _NAME.fullmatch(name):
-        return f"The name of a topic has letters, digits, '.', '_' and '-' of ASCII only, not {name!r}."
-    return None
 
 
 def new_topic_id(image: MetadataImage, random: Random) -> TopicId:

@@ -12,12 +12,12 @@ from typing import Annotated
 import msgspec
 from crc32c import crc32c
 
-from ...actors.controller.topics import name_problem
 from ...actors.levels import HIGHEST_LEVEL
 from ...actors.metadata import broker_configs
 from ...actors.metadata.internal_topics import GROUP_OFFSETS, TRANSACTIONS
 from ...actors.metadata.records import SecurityRecord
 from ...actors.metadata.topic_configs import TopicConfigs, validate
+from ...actors.metadata.topic_names import name_problem
 from ...storage.limits import MAX_BATCH
 from ..directory.layout import ClusterRefused
 

@@ -38,3 +38,11 @@ def test_commands_for_scripts_import_only_what_they_need(cluster: Cluster, words
     )
     assert "barnabas.storage.disk.real" not in loaded
     assert "psutil" not in loaded or sys.platform != "linux"
+
+
+def test_a_backup_imports_no_controller_and_no_other_command(cluster: Cluster, tmp_path) -> None:
+    code = "import sys, barnabas.cli.main as m; assert m.main() == 0; print(*sys.modules)"
+    command = [sys.executable, "-c", code, "backup", "create", str(tmp_path), "--data", str(cluster.directory)]
+    loaded = set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.split())
+    assert "barnabas.cluster.backup.copier" in loaded
+    assert loaded & {"barnabas.actors.controller.topics", "barnabas.cli.parsers.bench"} == set()
