@@ -303,6 +303,7 @@ def test_s3_is_refused_without_credentials_before_any_request(barnabas, monkeypa
     assert "needs credentials" in barnabas.said
 
 
+@pytest.mark.long
 def test_a_copy_of_the_cluster_with_other_records_uses_no_chunk_of_the_original(tmp_path):
     place = Place(store.open_store(tmp_path / "place"))
     Cluster(1, data=tmp_path / "a", isolation="thread", topics=["t"]).start().stop()
