@@ -140,6 +140,8 @@ class LogCompaction:
         self._running_job = None
         if not self._intact():
             self._fail(OVERTAKEN)
+        elif result is None and isinstance(job, ReplayProducers) and not {*job.snapshots} <= {*self.log.snapshots}:
+            self._fail(OVERTAKEN)  # the log drops old snapshots when it writes a new one
         elif result is None:
             self._fail(error or "a segment could not be read")
         elif result.damage is not None:

@@ -28,7 +28,7 @@ from barnabas.actors.replication.replica import Replica
 from barnabas.simulation.swarm import Shape
 from barnabas.simulation.world import Perfect
 from barnabas.storage.checkpoint import CLEANED, HIGH_WATERMARKS, read_offsets, write_offsets
-from barnabas.storage.compaction.compaction import OVERTAKEN
+from barnabas.storage.compaction.compaction import OVERTAKEN, LogCompaction
 from barnabas.storage.disk.memory import MemoryDisk
 from barnabas.storage.log.log import Log
 from barnabas.storage.log.settings import LogSettings
@@ -339,6 +339,20 @@ def test_a_disk_without_room_fails_a_cleaning_in_words() -> None:
     disk.full = None
     cluster.until(lambda: cluster.compacted(follower), 60_000)
     assert picture(cluster.has(follower)) == picture(cluster.written)
+
+
+def test_a_cleaning_whose_producer_snapshot_was_dropped_is_no_failure() -> None:
+    cluster = Compacting().begin()
+    cluster.run(1_000)
+    leader = cluster.leader()
+    cleaner, log = cluster.broker(leader).cleaner, cluster.replica(leader).log
+    cluster.fill(100)
+    cluster.until(lambda: cleaner.busy, 20_000)
+    cleaning = LogCompaction(log, cleaner._cleaning.plan)
+    job = cleaning.job()
+    log._snapshots.drop(job.snapshots[0])  # as at the start of a new segment
+    cleaning.on_result(job, None, "it does not exist")
+    assert cleaning.failure == OVERTAKEN
 
 
 def test_a_cleaning_that_a_deletion_overtakes_is_no_failure() -> None:
