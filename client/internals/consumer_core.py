@@ -281,7 +281,7 @@ class ConsumerCore(RebalanceHandling):
             or self._guard.failure
             or self._rebalancing()
             or self._fetch_buffer.errors
-            or (not self._suspended() and (self._ready or self._first_chunk() is not None))
+            or (not self._suspended() and (self._ready or self._fetch_buffer.chunks))
         )
 
     def _load(self, *, raising: bool = True) -> bool:
@@ -299,26 +299,21 @@ class ConsumerCore(RebalanceHandling):
                 if raising:
                     raise fetch_buffer.errors.popleft()
                 return False
-            chunk = self._first_chunk()
-            if chunk is None:
+            if not fetch_buffer.chunks:
                 return False
-            fetch_buffer.chunks.remove(chunk)
-            place = fetch_buffer.buffer_of(chunk.topic, chunk.partition)
-            current = place.generation == chunk.generation
-            if current and place.first < 0:
+            chunk = fetch_buffer.chunks.popleft()
+            at = TopicPartition(chunk.topic, chunk.partition)
+            place = fetch_buffer.buffer_of(*at)
+            current, paused = place.generation == chunk.generation, at in self._paused
+            if current and not paused and place.first < 0:
                 place.first = chunk.first
-            fetch_buffer.current = TopicPartition(chunk.topic, chunk.partition) if current else None
+            fetch_buffer.current = at if current else None
         self._runtime.tell(ChunksConsumed(chunk.size))
-        if current:
+        if current and paused:  # its fetch was under way at the pause, and it must not take room from the others
+            self._move_position(at, Start(chunk.first))
+        elif current:
             self._unpack(chunk)
         return True
-
-    def _first_chunk(self) -> Chunk | None:
-        """Return the first chunk whose partition is not paused."""
-        for chunk in self._fetch_buffer.chunks:
-            if not self._paused or TopicPartition(chunk.topic, chunk.partition) not in self._paused:
-                return chunk
-        return None
 
     def _unpack(self, chunk: Chunk) -> None:
         """Decode the records of a chunk, up to the first batch that cannot be decoded."""

@@ -213,6 +213,22 @@ def test_a_paused_partition_gives_nothing_until_it_is_resumed(world: ClientWorld
         assert drain(consumer, 1) == [b"1"]
 
 
+def test_records_that_arrive_after_a_pause_take_no_room_from_other_partitions(world: ClientWorld) -> None:
+    """The fetch for the paused partition waits at the leader already."""
+    with consumer_in(world, assignments=[("t", 0), ("t", 1)], prefetch_bytes=1024) as consumer:
+        world.append("t", [b"0"])
+        assert drain(consumer, 1) == [b"0"]
+        assert consumer.poll(0.05) == []
+        consumer.pause(("t", 0))
+        world.append("t", [bytes(2000)])
+        assert consumer.poll(0.05) == []
+        for value in (b"a", b"b"):  # a fetch for the first one may be under way too
+            world.append("t", [value], 1)
+            assert [record.value for record in consumer.poll(10)] == [value]
+        consumer.resume(("t", 0))
+        assert drain(consumer, 1) == [bytes(2000)]
+
+
 def test_a_position_that_is_gone_is_an_error_or_is_reset(world: ClientWorld) -> None:
     world.append("t", [b"0"])
     with consumer_in(world, assignments=[("t", 0)], start=7) as consumer:
