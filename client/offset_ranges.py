@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Mapping
 from ..actors.clients.consumer_callbacks import Chunk
 from ..storage.disk.interface import Buffer
 from ..storage.records.batch import parse_header
+from ..storage.records.search import tail_from
 from ..transport.clock import monotonic
 from .access import Access
 from .consumer import Consumer, ConsumerRecord
@@ -58,7 +59,9 @@ class RangeConsumer(Consumer):
     def _unpack(self, chunk: Chunk) -> None:
         """Parsing costs far more than fetching, so batches beyond the range and unwanted records are dropped first."""
         stop = self._left.get(chunk.partition, range(0)).stop
-        chunk.batches = [data for data in chunk.batches if parse_header(data).base_offset < stop]
+        chunk.batches = [
+            tail_from(data, chunk.first) for data in chunk.batches if parse_header(data).base_offset < stop
+        ]
         if self._wants is not None:
             chunk.batches = [kept for data in chunk.batches if (kept := self._wants(chunk.partition, data))]
         if chunk.batches:

@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from re import Pattern
 
+from msgspec.structs import replace
+
+from ..disk.interface import Buffer
 from . import compiled
-from .batch import BatchHeader, InvalidBatch, long_varint
+from .batch import BatchHeader, InvalidBatch, long_varint, parse_header, rebuild
+from .keys import body_of
 
 
 def first_record_from(body: bytes, header: BatchHeader, timestamp: int, offset: int) -> tuple[int, int] | None:
@@ -40,6 +44,22 @@ def first_record_from(body: bytes, header: BatchHeader, timestamp: int, offset: 
     except IndexError:
         raise InvalidBatch("malformed", "a record goes beyond the end of its batch") from None
     return None
+
+
+def tail_from(batch: Buffer, offset: int) -> Buffer:
+    """Return a batch with at least the records from this offset on. A malformed one stays as it is, for its reader."""
+    header = parse_header(batch)
+    kept, at = header.next_offset - offset, 0
+    if not 0 < kept < header.count // 2:
+        return batch
+    try:
+        body = body_of(batch, header)
+        for _ in range(header.count - kept):
+            length, start = long_varint(body, at)
+            at = start + max(length, 0)
+    except (IndexError, InvalidBatch):
+        return batch
+    return rebuild(replace(header, attributes=header.attributes - header.compression), body[at:], kept)
 
 
 def records_with(body: bytes, patterns: Sequence[Pattern[bytes]], *, or_frames: bool) -> list[bytes]:

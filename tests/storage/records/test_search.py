@@ -12,11 +12,12 @@ from barnabas.storage.records.batch import (
     InvalidBatch,
     Record,
     decode_batch,
+    decode_columns,
     encode_batch,
     parse_header,
     rebuild,
 )
-from barnabas.storage.records.search import first_record_from, records_with
+from barnabas.storage.records.search import first_record_from, records_with, tail_from
 
 pytestmark = pytest.mark.usefixtures("both_versions")
 
@@ -51,3 +52,11 @@ def test_only_records_with_all_patterns_or_a_frame_are_kept(size, or_frames, off
     batch = encode_batch([Record(*pair) for pair in [*pairs, (None, None), (b"key", b"ink")]], timestamp=5)
     kept = records_with(batch[HEADER_SIZE:], [re.compile(b"key"), re.compile(b"ink")], or_frames=or_frames)
     assert [one.offset for one in decode_batch(rebuild(parse_header(batch), b"".join(kept), len(kept)))] == offsets
+
+
+@pytest.mark.parametrize("compression", [0, 4])
+@pytest.mark.parametrize(("offset", "first"), [(0, 0), (5, 0), (6, 6), (9, 9), (10, 0)])
+def test_a_short_tail_is_cut_from_its_batch(compression, offset, first):
+    records = [Record(b"%d" % number, bytes(40 * number), (), number) for number in range(10)]
+    keys, _, _, timestamps, offsets = decode_columns(tail_from(encode_batch(records, compression=compression), offset))
+    assert [*map(int, keys)] == [*timestamps] == [*offsets] == [*range(first, 10)]
