@@ -40,7 +40,7 @@ from .manifest import BackupError, Manifest, SavedLog, SavedOffset, SavedTopic
 from .source import PAUSE_MS, Again, Source, Steps, T
 
 SCHEMAS = "_schemas"
-MAX_CUTS = 30
+MAX_CUTS = 30  # a backup that is slower than retention or the cleaner would never end
 LEADERS_AT_ONCE, PARTITIONS_AT_ONCE = 4, 100  # the first limits the memory, the second the turn of a broker
 
 Ends = dict[Partition, int]

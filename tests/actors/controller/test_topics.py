@@ -181,7 +181,7 @@ def test_a_topic_may_be_deleted_by_its_id() -> None:
 
 
 @pytest.mark.long
-@at_limit("topics.MAX_NAME", "topics.MAX_PARTITIONS")
+@at_limit("topic_names.MAX_NAME", "topics.MAX_PARTITIONS")
 def test_a_topic_with_the_most_partitions_and_the_longest_name_is_created() -> None:
     scene = Scene().up(1, 2, 3)
     scene.say(CreateTopic(1, CLIENT, "t" * MAX_NAME, MAX_PARTITIONS, 3))

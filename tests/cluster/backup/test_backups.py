@@ -30,6 +30,7 @@ from barnabas.registry.records import HighestId, encode, highest_id_key
 from barnabas.storage.disk.interface import DiskFull
 from barnabas.storage.disk.real import RealDisk
 from support.commands import Shell
+from support.limits import at_limit
 from support.real_clusters import home, own_ports
 
 ROOT = Path(__file__).parents[3]
@@ -365,3 +366,27 @@ def test_a_secure_cluster_needs_a_super_user_and_keeps_users_acls_quotas_and_sch
 def test_an_exactly_once_pipeline_goes_on_after_a_restore(tmp_path):
     pytest.importorskip("confluent_kafka")
     runpy.run_path(str(ROOT / "tools/backups/exactly_once.py"))["run"](tmp_path, backups=1)
+
+
+@pytest.mark.long
+@at_limit("copier.MAX_CUTS", memory_mib=1024)
+def test_a_backup_gives_up_if_the_records_go_faster_than_it_copies_them(tmp_path, monkeypatch):
+    monkeypatch.setattr(creating, "CHUNK_BYTES", 1)  # one batch for each read
+    place, overtaken = Place(store.open_store(tmp_path)), []
+    with (
+        Cluster(1, isolation="thread", topics={"short": 1}) as cluster,
+        cluster.admin() as admin,
+        cluster.producer() as producer,
+    ):
+
+        def overtake(size):
+            if size:
+                overtaken.append(size)
+                for _ in range(3):
+                    last = producer.send("short", b"x").result()
+                admin.delete_records("short", {0: last.offset - 1})
+
+        overtake(1)
+        with pytest.raises(BackupError, match=r"short-0 lost records faster .*, 30 times"):
+            creating.create(cluster.access, place, progress=overtake)
+    assert (len(overtaken), place.numbers()) == (1 + 30, [])
