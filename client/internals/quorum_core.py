@@ -93,6 +93,10 @@ def observer_in(quorum: QuorumDescribed, controller: int) -> QuorumReplica | Non
 
 
 def _fetches(before: QuorumDescribed, after: QuorumDescribed, controller: int) -> bool:
-    """Whether the voter with this id has been alive between two descriptions."""
-    earlier, later = voter_in(before, controller), voter_in(after, controller)
-    return later is not None and (controller == after.leader or (earlier or later).fetched_at < later.fetched_at)
+    """Whether the voter with this id has been alive between two descriptions.
+
+    The leader converts its times to dates for each description, so the date of one fetch varies a little. Therefore
+    the fetch must be later than the first description, whose date the leader gives as that of its own fetch.
+    """
+    voter, described_at = voter_in(after, controller), max((each.fetched_at for each in before.voters), default=-1)
+    return voter is not None and (controller == after.leader or described_at < voter.fetched_at)

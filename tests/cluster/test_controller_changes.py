@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from barnabas import Cluster
+from barnabas.actors.messages.admin import QuorumDescribed, QuorumReplica
 from barnabas.cli.main import main
 from barnabas.client import AsyncAdmin, ErrorCode
 from barnabas.client.errors import Refused
@@ -116,6 +117,15 @@ def test_an_edited_file_adds_observers_and_only_calls_change_the_voters(tmp_path
         assert list(voters(cluster)) == [1, 2, 3]
     with pytest.raises(ClusterRefused, match=r"the configuration lacks \[2, 3\]"):
         threads(tmp_path, local(1)).start()
+
+
+@pytest.mark.parametrize(("fetched_at", "lives"), [(5_000, False), (5_001, False), (5_310, True)])
+def test_a_voter_lives_only_if_it_has_fetched_since_the_first_description(fetched_at: int, lives: bool) -> None:
+    def described(*dates: int) -> QuorumDescribed:
+        voters = [QuorumReplica(number, "", "", "", 9, date, date, True) for number, date in enumerate(dates, 1)]
+        return QuorumDescribed(1, ErrorCode.NONE, leader=1, voters=voters)
+
+    assert quorum_core._fetches(described(5_300, 5_000), described(5_350, fetched_at), 2) is lives
 
 
 @pytest.mark.long
