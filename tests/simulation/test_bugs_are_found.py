@@ -20,7 +20,7 @@ REPLAYED = (
     *("ignore-divergence", "no-check-quorum", "zombies-commit"),
     *("corruption-is-a-torn-tail", "miss-tombstones", "marker-overtakes-verification"),
 )
-"""One bug of each part is a long test. The search plays the scenarios of the others."""
+"""One bug of each part is a long test. The search plays the scenarios of the others, with and without their bugs."""
 
 
 def tiered(bug: Bug) -> object:
@@ -63,8 +63,7 @@ def test_a_seed_is_run_only_for_bugs_whose_code_it_reaches() -> None:
     assert schedule.bugs == ("read-uncommitted",)
 
 
-@pytest.mark.parametrize("bug", DIRECTED.values(), ids=lambda bug: bug.scenario.__name__)
-@pytest.mark.long
+@pytest.mark.parametrize("bug", [tiered(bug) for bug in DIRECTED.values()])
 def test_a_scenario_does_no_harm_to_a_right_cluster(bug: Bug) -> None:
     assert bug.scenario is not None
     report = play(bug.scenario, 1, bug.stages)

@@ -11,7 +11,7 @@ from support.seeds import seeds
 from support.worlds.raft_world import RaftWorld
 
 
-@pytest.mark.parametrize("seed", seeds(1, 12, also=4))  # three voters, and five
+@pytest.mark.parametrize("seed", seeds(1, 12, also=4, long=True))  # three voters, and five
 def test_a_quorum_keeps_its_promises_in_a_hostile_world(seed: int) -> None:
     world = RaftWorld(seed, voters=5 if seed % 5 == 4 else 3)
     outcome = world.run(20)
