@@ -202,7 +202,7 @@ class ConsumerCore(RebalanceHandling):
             # Drop the buffered records, because they take room from other partitions. They are fetched again after
             # `resume`.
             if position >= 0:
-                self._move_position(place, Start(position))
+                self._fetch_again(place, position)
 
     def resume(self, *partitions: tuple[str, int]) -> None:
         """Return records of these partitions again."""
@@ -310,7 +310,7 @@ class ConsumerCore(RebalanceHandling):
             fetch_buffer.current = at if current else None
         self._runtime.tell(ChunksConsumed(chunk.size))
         if current and paused:  # its fetch was under way at the pause, and it must not take room from the others
-            self._move_position(at, Start(chunk.first))
+            self._fetch_again(at, chunk.first)
         elif current:
             self._unpack(chunk)
         return True
@@ -406,6 +406,14 @@ class ConsumerCore(RebalanceHandling):
         freed = sum(chunk.size for chunk in old)
         if freed:
             self._runtime.tell(ChunksConsumed(freed))
+
+    def _fetch_again(self, place: TopicPartition, position: int) -> None:
+        """Drop the buffered records. Unlike after a seek, a transaction must still commit the taken ones."""
+        with self._changed:
+            known = self._fetch_buffer.partitions[place]
+            taken = position if self._ready and self._fetch_buffer.current == place else known.taken
+        self._move_position(place, Start(position))
+        known.taken = taken
 
     def _rewind(self, timeout: float) -> Steps[None]:
         group, partitions = self._in_group(), self._fetch_buffer.partitions

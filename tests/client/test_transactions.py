@@ -202,6 +202,27 @@ def test_a_transaction_cannot_commit_after_a_partition_of_its_records_was_taken_
     assert values(cluster, topic) == list("01234")
 
 
+def test_nor_can_it_if_that_partition_was_paused_with_records_in_the_buffer(cluster, topic, producer):
+    with cluster.producer() as plain:
+        for partition in (0, 0, 1, 1):
+            plain.send(topic, "input", partition=partition)
+    revoked = []
+    with (
+        member(cluster, topic, on_revoked=revoked.extend) as consumer,
+        pytest.raises(TransactionAborted, match="taken partitions"),
+        producer.transaction() as transaction,
+    ):
+        for _ in range(2):
+            [record] = consumer.poll(20, 1)
+            transaction.send(topic, record.value)
+            consumer.pause((topic, record.partition))
+        with member(cluster, topic):
+            end = time.monotonic() + 20
+            while not revoked and time.monotonic() < end:
+                consumer.poll(0.05)
+            transaction.commit_offsets(consumer)
+
+
 def test_asyncio(cluster, topic, source):
     async def work():
         options = {"group": source, "auto_commit": False, "isolation": "committed"}
