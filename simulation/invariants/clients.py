@@ -26,7 +26,7 @@ from ...actors.messages.envelope import Envelope, Partition
 from ...actors.messages.produce import Produce, Produced, ProducedBatch
 from ...storage.records.batch import iter_headers, parse_header
 from ..oracle import Checker
-from ..state_views import LeadingView, leading_of, replicas_of
+from ..state_views import LeadingView, broker_epoch_of, leading_of, replicas_of
 from ..world import Host, World
 from .metadata import MetadataChecker
 from .replica_logs import ReplicaLog, ReplicaLogsChecker
@@ -147,8 +147,9 @@ class ClientsChecker(Checker):
             crc = line.crc  # the leader has put its time into the batch
         if not copy.blind:
             repeated = end <= (copy.moved[0] if copy in self.copies.changed else copy.hw)
-            if repeated and not self.fsync:
-                isr = [member for member in isr if self._still_counts(world, member, done.partition)]
+            if not self.fsync:
+                earlier = isr if repeated else self._restarted(world, leading)
+                isr = [each for each in isr if each not in earlier or self._still_counts(world, each, done.partition)]
             self._everywhere(copy, isr, AckedBatch(done.base_offset, end, crc), what)
         acked = self.acked.setdefault(done.partition, {})
         if done.base_offset not in acked:
@@ -161,9 +162,18 @@ class ClientsChecker(Checker):
         if self.copies.seen(copy.partition) and (line is None or (line.end - line.base, line.crc) != (count, crc)):
             self.violated("P8", f"{what}, which it does not lead, and where {line} is committed")
 
+    def _restarted(self, world: World, leading: LeadingView) -> list[int]:
+        """Return the followers whose progress was reported by a process that has ended since."""
+        brokers = self.metadata.brokers
+        return [
+            member
+            for member, progress in leading.followers.items()
+            if member in brokers and progress.broker_epoch != broker_epoch_of(world.hosts[brokers[member].endpoint])
+        ]
+
     def _still_counts(self, world: World, member: int, partition: Partition) -> bool:
         """Whether this replica could be elected. With durability "os", a power failure may have taken a committed batch
-        from it. A leader that has not heard of that yet rightly answers a repetition of the batch.
+        from it. A leader that has not heard of that yet rightly answers a repetition of the batch, or answers late.
         """
         state, copy = self.metadata.partitions.get(partition), self.copies.member(member, partition)
         if state is None or copy is None:

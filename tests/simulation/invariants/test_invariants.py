@@ -597,6 +597,15 @@ def test_what_one_copy_let_expire_another_may_acknowledge_again_if_it_was_commit
         _acknowledge(calm, line.base, line.end - line.base, line.crc)
 
 
+def test_only_a_follower_whose_process_has_ended_may_have_lost_what_it_reported() -> None:
+    """Seed 717938232075898: a leader that was cut off answered after a slow flush, and its follower had lost power."""
+    calm = Calm()
+    leading = calm.copy(calm.leader).leading
+    assert calm.sim.judge._restarted(calm.world, leading) == []
+    calm.world.crash(calm.follower.name)
+    assert [calm.host(member) for member in calm.sim.judge._restarted(calm.world, leading)] == [calm.follower]
+
+
 def test_a_copy_is_forgotten_when_it_goes_also_if_the_news_of_that_came_before() -> None:
     calm = Calm()
     broker: Any = calm.follower.node and calm.follower.node.actors["broker"]
