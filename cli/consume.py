@@ -44,9 +44,10 @@ def run_consume(arguments: argparse.Namespace) -> int:
     search, unframe = Search(arguments.key, arguments.header, arguments.grep), None
     access = access_of(arguments)
     if arguments.decode:
-        from .common.framed_records import decoding
+        from .common.framed_records import decoder_of, decoding, unframed
 
-        line, unframe = decoding(arguments, line)
+        decoder = decoder_of(arguments)
+        line, unframe = decoding(arguments, line, decoder), partial(unframed, decoder)
     from ..client import Consumer
 
     create = partial(Consumer, access, start=start, topic_timeout_ms=TOPIC_TIMEOUT_MS, isolation=arguments.isolation)

@@ -13,7 +13,6 @@ from ...cluster.node.registry_libraries import need_libraries
 from ...registry.formats.schema import InvalidValue
 from ...registry.framing import ID_HEADERS, Decoder, encoder
 from .output import say
-from .record_search import Unframe
 from .registry_options import registry_of
 
 if TYPE_CHECKING:
@@ -22,14 +21,18 @@ if TYPE_CHECKING:
 WARNINGS = 10  # about records that only look framed
 
 
-def decoding(
-    arguments: argparse.Namespace, line: Callable[[ConsumerRecord], bytes]
-) -> tuple[Callable[[ConsumerRecord], bytes], Unframe]:
-    """Return a function like `line` that shows framed keys and values as JSON, and the function for a search."""
+def decoder_of(arguments: argparse.Namespace) -> Decoder:
     need_libraries()
     registry = registry_of(arguments)
     registry.call("GET", ["schemas", "types"], list[str])  # a wrong URL is refused before a group moves on
-    decoder = Decoder(registry)
+    return Decoder(registry)
+
+
+def decoding(
+    arguments: argparse.Namespace, line: Callable[[ConsumerRecord], bytes], decoder: Decoder | None = None
+) -> Callable[[ConsumerRecord], bytes]:
+    """Return a function like `line` that shows framed keys and values as JSON. Without a decoder, it makes one."""
+    decoder = decoder or decoder_of(arguments)
     warned = 0
 
     def warn(record: ConsumerRecord, name: str, error: InvalidValue) -> None:
@@ -44,7 +47,7 @@ def decoding(
         record, ids = decoded_record(decoder, record, partial(warn, record))
         return json_records.encode(record, ids) if arguments.json else line(record)
 
-    return decoded_line, partial(unframed, decoder)
+    return decoded_line
 
 
 def decoded_record(
