@@ -8,7 +8,7 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import closing, suppress
 from queue import SimpleQueue
 from random import Random
-from time import sleep, time_ns
+from time import sleep
 from typing import NamedTuple
 
 from crc32c import crc32c
@@ -17,7 +17,7 @@ from ...actors.clients.courier import Answers, Courier
 from ...client import Admin
 from ...client.access import Access
 from ...client.runtime import endpoints, new_runtime
-from ...transport.clock import monotonic
+from ...transport.clock import monotonic, wall_ns
 from .copier import Copier, Plan
 from .manifest import BackupError, Chunk, Manifest
 from .place import Place
@@ -101,7 +101,7 @@ def create(
 
 
 def _wall_ms() -> int:
-    return time_ns() // 1_000_000
+    return wall_ns() // 1_000_000
 
 
 def _drive(

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -38,6 +37,7 @@ from ...storage.identity import FORMAT_OF_LEVEL, IDENTITY, read_identity, write_
 from ...storage.log.log import Log, LogSettings
 from ...storage.records.batch import InvalidBatch
 from ...storage.uuids import format_uuid, parse_uuid
+from ...transport.clock import wall_ns
 from ..config.broker_configs import default_topic_configs
 from ..config.settings import FIRST_USER, ClusterConfig, NodeConfig
 from ..directory.formatting import RESTORING, data_names
@@ -78,7 +78,7 @@ class Backup(NamedTuple):
         configs = self.manifest.configs(topic)
         if self.keep_old or not configs.deletes or configs.retention_ms < 0:
             return False
-        limit = time.time() * 1000 - configs.retention_ms
+        limit = wall_ns() // 1_000_000 - configs.retention_ms
         return any(0 <= log.chunks[0].timestamp < limit for log in topic.partitions if log.chunks)
 
 
@@ -253,7 +253,7 @@ def _write_logs(
 
 def _write_offsets(log: Log, manifest: Manifest, index: int, partitions: int) -> None:
     """The offsets count as committed now. With their old times, they might expire before their consumers start."""
-    now = time.time_ns() // 1_000_000
+    now = wall_ns() // 1_000_000
     groups = {group for group in {each.group for each in manifest.offsets} if partition_of(group, partitions) == index}
     entries = [
         Entry(
